@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 // Clients write, read, delete and compare-and-swap keys, and record the history.
@@ -31,6 +33,7 @@ type Clients struct {
 	Query string
 
 	t       testing.TB
+	seed    uint64
 	began   time.Time
 	mu      sync.Mutex
 	history []porcupine.Operation
@@ -38,7 +41,7 @@ type Clients struct {
 
 // NewClients returns clients with an empty history.
 func NewClients(t testing.TB, urls func() []string) *Clients {
-	return &Clients{URLs: urls, t: t, began: time.Now()}
+	return &Clients{URLs: urls, t: t, seed: testenv.Seed(t), began: time.Now()}
 }
 
 // Request is a request for one key.
@@ -100,6 +103,13 @@ func (c *Clients) Ask(url string, in Request) (out Result, answered bool) {
 	return out, !out.Unknown
 }
 
+// Operations returns the number of requests in the history.
+func (c *Clients) Operations() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.history)
+}
+
 // keyAge is how long clients use the same keys. The time to check a history grows quickly with the number of
 // requests for each key.
 const keyAge = 5 * time.Second
@@ -108,13 +118,14 @@ const keyAge = 5 * time.Second
 func (c *Clients) Run(ctx context.Context, clients int) {
 	var wg sync.WaitGroup
 	for id := range clients {
+		random := rand.New(rand.NewPCG(c.seed, uint64(id)))
 		wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				urls := c.URLs()
-				url := urls[rand.IntN(len(urls))]
+				url := urls[random.IntN(len(urls))]
 				in := Request{
-					Op:    []string{"put", "put", "put", "put", "delete", "cas", "cas", "get", "get", "get"}[rand.IntN(10)],
-					Key:   fmt.Sprintf("k%d.%d", time.Since(c.began)/keyAge, rand.IntN(8)),
+					Op:    []string{"put", "put", "put", "put", "delete", "cas", "cas", "get", "get", "get"}[random.IntN(10)],
+					Key:   fmt.Sprintf("k%d.%d", time.Since(c.began)/keyAge, random.IntN(8)),
 					Value: fmt.Sprintf("%d.%d", id, n), // unique, so that a read identifies the write
 				}
 				if in.Op == "cas" {

@@ -52,7 +52,7 @@ func Released(t *testing.T, list string, now []string) {
 	for _, line := range slices.Sorted(maps.Keys(is)) {
 		if is[line] {
 			t.Errorf("this feature is new, but not yet listed in %s: %s\n"+
-				"A feature must stay once it is released, so check its name. Then run: GROW=1 go test ./internal/... -run TestReleased", list, line)
+				"A feature must stay once it is released, so check its name. Then run: GROW=1 RAFT_LONG=1 go test ./internal/... -run TestReleased", list, line)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,12 +50,27 @@ func Do(method, url, body string, headers ...string) Answer {
 // two while it has no leader.
 func Retry(t testing.TB, method, url, body string, headers ...string) Answer {
 	t.Helper()
-	var a Answer
-	WaitFor(t, method+" "+url, func() bool {
-		a = Do(method, url, body, headers...)
-		return a.Status != 0 && a.Status != http.StatusServiceUnavailable && a.Status != http.StatusGatewayTimeout
-	})
-	return a
+	return retry(t, []int{0, http.StatusServiceUnavailable, http.StatusGatewayTimeout}, method, url, body, headers)
+}
+
+// Once repeats a request until the response has a status other than 503. So a write is applied at most once, but its
+// outcome may be unknown.
+func Once(t testing.TB, method, url, body string, headers ...string) Answer {
+	t.Helper()
+	return retry(t, []int{http.StatusServiceUnavailable}, method, url, body, headers)
+}
+
+func retry(t testing.TB, statuses []int, method, url, body string, headers []string) Answer {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+		a := Do(method, url, body, headers...)
+		if !slices.Contains(statuses, a.Status) {
+			return a
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("%s %s still returns %d after %v: %s", method, url, a.Status, patience, a.Body)
+		}
+	}
 }
 
 // Put writes a key. It retries like Retry, and fails the test if the write is rejected.

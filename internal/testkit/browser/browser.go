@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -40,10 +41,10 @@ type browser struct {
 }
 
 // Open opens a page in a new browser, and waits until the page is loaded. The browser is stopped at the
-// end of the test. If Chromium is not installed, the test is skipped, or fails if the environment
-// variable CI is set.
+// end of the test. The test is skipped in the quick run. Otherwise, it fails if Chromium is not installed.
 func Open(t testing.TB, url string) *Page {
 	t.Helper()
+	testenv.SkipIfQuick(t)
 	p := &Page{browser: &browser{t: t}}
 	p.start()
 	return p.Tab(url)
@@ -83,10 +84,7 @@ func (p *Page) start() {
 		}
 	}
 	if path == "" {
-		if os.Getenv("CI") != "" {
-			p.t.Fatal("Chromium is not installed")
-		}
-		p.t.Skip("Chromium is not installed")
+		p.t.Fatal("this test needs Chromium, which is not installed")
 	}
 	profile, errProfile := os.MkdirTemp("", "browser-test")
 	itsCommands, commands, errCommands := os.Pipe()
