@@ -68,6 +68,9 @@ func TestFatalExits(t *testing.T) {
 	}
 }
 
+// stderr is standard error at the start of the process. With -json, package testing replaces os.Stderr later.
+var stderr = os.Stderr
+
 // A node without a Config.Logger uses the logger from SetLogger. ResetDefaultLogger restores the
 // logger that writes to standard error.
 func TestSetLogger(t *testing.T) {
@@ -93,7 +96,7 @@ func TestSetLogger(t *testing.T) {
 
 	ResetDefaultLogger()
 	d, ok := getLogger().(*DefaultLogger)
-	if !ok || d.Writer() != os.Stderr {
+	if !ok || d.Writer() != stderr {
 		t.Errorf("after a reset, %v", getLogger())
 	}
 }
