@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 // The first program in the package documentation compiles and runs.
 func TestFirstProgram(t *testing.T) {
-	if os.Getenv("RAFT_MUTANT") != "" {
-		t.Skip("takes seconds, and other tests detect every mutant")
-	}
+	testenv.SkipIfQuick(t)
 	doc, err := os.ReadFile("doc.go")
 	if err != nil {
 		t.Fatal(err)

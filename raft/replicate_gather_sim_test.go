@@ -4,9 +4,9 @@ package raft_test
 
 import (
 	"flag"
-	"os"
 	"testing"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/raft"
 	"example.com/raftexample/raft/rafttest"
 )
@@ -24,10 +24,7 @@ func TestGatheringKeepsPromises(t *testing.T) {
 		}
 		return
 	}
-	seeds := uint64(150)
-	if os.Getenv("RAFT_LONG") != "" {
-		seeds = 5000
-	}
+	seeds := testenv.Pick[uint64](150, 5000)
 	committed := uint64(0)
 	for seed := uint64(1); seed <= seeds; seed++ {
 		result, err := rafttest.Run(seed, rafttest.Options{Gathering: raft.Gathering{}})

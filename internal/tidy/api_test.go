@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
 // Other programs use the packages outside internal/, so the exported names and types in these packages must
 // stay.
 func TestReleasedAPI(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	var lines []string
 	for _, s := range sources(t) {
 		if strings.HasPrefix(s.dir, "internal") || s.Name.Name == "main" {

@@ -7,10 +7,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 // All links between files in this repository work.
 func TestLinks(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	links := 0
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".md" {
@@ -35,6 +38,7 @@ func TestLinks(t *testing.T) {
 
 // The table in raft/README.md lists every source file and directory of package raft.
 func TestMapOfRaft(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	page, err := os.ReadFile("../../raft/README.md")
 	if err != nil {
 		t.Fatal(err)

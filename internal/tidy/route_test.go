@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 // maxEvening is how many lines of code, comments and stories a newcomer reads in four hours, at 400 lines an hour.
@@ -14,6 +16,7 @@ const maxEvening = 1600
 
 // The route in docs/evening.md names only functions that exist, and is not too long.
 func TestEvening(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	page, err := os.ReadFile("../../docs/evening.md")
 	if err != nil {
 		t.Fatal(err)
@@ -83,6 +86,7 @@ func TestEvening(t *testing.T) {
 
 // Each answer in docs/questions.md has the correct form, and names only functions, types and constants that exist.
 func TestQuestions(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	page, err := os.ReadFile("../../docs/questions.md")
 	if err != nil {
 		t.Fatal(err)

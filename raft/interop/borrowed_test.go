@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 // scenarioTest runs etcd's scenario scripts. It ignores log lines, because their text may differ.
@@ -128,9 +130,7 @@ func TestTheirTestsOfTheLibrary(t *testing.T) {
 // etcd's raftexample and server pass their own tests with our library. This takes some
 // minutes, and downloads etcd's dependencies.
 func TestEtcdRunsOnOurs(t *testing.T) {
-	if os.Getenv("RAFT_LONG") == "" {
-		t.Skip("RAFT_LONG is not set")
-	}
+	testenv.SkipIfQuick(t)
 	dir := t.TempDir()
 	borrow(t, dir, sourceOf(t, "go.etcd.io/etcd/server/v3@v3.6.8"), everything)
 	borrow(t, dir+"/raftexample", sourceOf(t, "go.etcd.io/etcd/v3@v3.6.8")+"/contrib/raftexample", everything)

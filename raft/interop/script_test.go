@@ -11,10 +11,10 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 type kind int
@@ -204,24 +204,12 @@ func diffLines(d *difference, nameA, nameB string) string {
 	return out.String()
 }
 
-// seeds calls run with quick different seeds, or with long ones if RAFT_LONG is set. If
-// RAFT_SEED is set, it uses only that seed.
-func seeds(t *testing.T, quick, long int, run func(seed uint64)) {
+// seeds calls run with short or long different seeds, and begins with the one in RAFT_SEED.
+func seeds(t *testing.T, short, long int, run func(seed uint64)) {
 	t.Helper()
-	if one := os.Getenv("RAFT_SEED"); one != "" {
-		seed, err := strconv.ParseUint(one, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		run(seed)
-		return
-	}
-	n := quick
-	if os.Getenv("RAFT_LONG") != "" {
-		n = long
-	}
-	for seed := range uint64(n) {
-		run(seed)
+	first := testenv.Seed(t)
+	for i := range uint64(testenv.Pick(short, long)) {
+		run(first + i)
 		if t.Failed() {
 			return
 		}

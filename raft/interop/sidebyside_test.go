@@ -5,12 +5,13 @@ package interop
 import (
 	"fmt"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 // cost is the cost of one operation of a benchmark.
@@ -23,7 +24,7 @@ type cost struct{ nanos, allocs float64 }
 // Without RAFT_LONG, it runs each operation only once, to check that it works with both.
 func TestSideBySide(t *testing.T) {
 	rounds, benchTime := 1, "1x"
-	long := os.Getenv("RAFT_LONG") != ""
+	long := testenv.LongForm()
 	if long {
 		rounds, benchTime = 21, "20ms"
 	}

@@ -15,6 +15,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 // answer is a version of a function. What TestYours says about a wrong one has these lines.
@@ -44,10 +46,8 @@ func readPage(t *testing.T) (all []attempt) {
 
 // TestAnswers builds one library with all answers, which the environment selects from.
 func TestAnswers(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	page := readPage(t)
-	if os.Getenv("RAFT_LONG") == "" {
-		t.Skip("takes 20 seconds: set RAFT_LONG=1")
-	}
 	texts := map[string]string{}
 	var all []answer
 	for _, file := range []string{"raft", "quorum"} {

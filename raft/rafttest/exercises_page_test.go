@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 // copyLibrary copies what the program that begins exercises needs, without the exercises of this working tree. It
@@ -17,7 +19,7 @@ import (
 func copyLibrary(t *testing.T) (dir string, run func(command ...string) (string, error)) {
 	t.Helper()
 	dir = t.TempDir()
-	for _, name := range []string{"raft", "docs"} {
+	for _, name := range []string{"raft", "docs", "internal/testenv"} {
 		if err := os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join("../..", name))); err != nil {
 			t.Fatal(err)
 		}
@@ -59,9 +61,7 @@ func copyLibrary(t *testing.T) (dir string, run func(command ...string) (string,
 
 // Readers lose nothing that they write, even if it is not Go.
 func TestExercisesKeepWork(t *testing.T) {
-	if os.Getenv("RAFT_LONG") == "" {
-		t.Skip("builds the library several times: set RAFT_LONG=1")
-	}
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	dir, run := copyLibrary(t)
 	path := filepath.Join(dir, "raft/log.go")
@@ -122,9 +122,7 @@ func TestExercisesKeepWork(t *testing.T) {
 
 // The commands of the page do what it says. The last one tests a library with answers that are right, but not ours.
 func TestExercisesPage(t *testing.T) {
-	if os.Getenv("RAFT_LONG") == "" {
-		t.Skip("builds the library several times: set RAFT_LONG=1")
-	}
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	page := readPage(t)
 	dir, run := copyLibrary(t)
@@ -155,7 +153,7 @@ func TestExercisesPage(t *testing.T) {
 			t.Errorf("%s does not say %q:\n%s", c[1], line, out)
 		}
 		// A rule whose text is gone is skipped.
-		if out, err := run("go", "test", "./raft/rafttest", "-run=TestBrokenRules"); err != nil {
+		if out, err := run("go", "test", "./raft/rafttest", "-run=TestBrokenRules/Compare_terms", "-without", "-v"); err != nil || !strings.Contains(out, "--- SKIP") {
 			t.Errorf("%v\n%s", err, out)
 		}
 	}

@@ -4,16 +4,18 @@
 package rafttest
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"hash/fnv"
-	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 var (
@@ -40,13 +42,7 @@ func TestSeeds(t *testing.T) {
 	if *oneSeed != 0 {
 		t.Skip("the flag -seed selects a single seed")
 	}
-	count := *seedCount
-	if count == 0 {
-		count = 1000
-		if os.Getenv("RAFT_LONG") != "" {
-			count = 20000
-		}
-	}
+	count := cmp.Or(*seedCount, testenv.Pick[uint64](1000, 20000))
 	first := uint64(1)
 	if *duration > 0 {
 		count = 1 << 62

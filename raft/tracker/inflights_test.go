@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 func TestAddToFullInflightsPanics(t *testing.T) {
@@ -103,6 +105,7 @@ func (w *window) full() bool {
 }
 
 func TestInflightsAreAQueue(t *testing.T) {
+	testenv.SeedRapid(t)
 	rapid.Check(t, func(t *rapid.T) {
 		want := &window{size: rapid.IntRange(1, 40).Draw(t, "size"), maxBytes: rapid.Uint64Range(0, 200).Draw(t, "bytes")}
 		got := NewInflights(want.size, want.maxBytes)

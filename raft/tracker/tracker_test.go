@@ -9,9 +9,11 @@ import (
 	"slices"
 	"testing"
 
+	"pgregory.net/rapid"
+
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/raft/quorum"
 	pb "example.com/raftexample/raft/raftpb"
-	"pgregory.net/rapid"
 )
 
 func set(ids ...uint64) map[uint64]struct{} {
@@ -184,6 +186,7 @@ func TestTallyVotes(t *testing.T) {
 // configuration, it needs a quorum of both halves.
 func TestQuorumActive(t *testing.T) {
 	ids := rapid.SliceOfNDistinct(rapid.Uint64Range(1, 9), 0, 9, rapid.ID)
+	testenv.SeedRapid(t)
 	rapid.Check(t, func(t *rapid.T) {
 		p := group(ids.Draw(t, "new"), ids.Draw(t, "old"), nil)
 		learner := uint64(10)

@@ -10,11 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"reflect"
 	"syscall"
 	"testing"
 
+	"example.com/raftexample/internal/testenv"
 	pb "example.com/raftexample/raft/raftpb"
 	"example.com/raftexample/raft/vfs/crashfs"
 )
@@ -228,12 +228,7 @@ func TestAnyLife(t *testing.T) {
 }
 
 // seeds is the number of lives that a test simulates.
-func seeds() uint64 {
-	if os.Getenv("RAFT_LONG") != "" {
-		return 40
-	}
-	return 3
-}
+func seeds() uint64 { return testenv.Pick[uint64](3, 40) }
 
 // diss. §3.8: Acknowledged batches survive a crash at any step, and so do batches saved
 // after the restart.
