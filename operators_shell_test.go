@@ -213,7 +213,7 @@ func (s *shell) start(args []string) {
 	system := s.machine.Start()
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{name: name, args: args, system: system, stop: cancel, ended: make(chan struct{}), log: s.log}
-	on := program.Machine{FS: system, Dial: s.dial(system), Listen: func(address string, _ float64, users, flag string) (net.Listener, error) {
+	on := program.Machine{FS: system, SegmentBytes: segmentBytes, Dial: s.dial(system), Listen: func(address string, _ float64, users, flag string) (net.Listener, error) {
 		l, err := system.Listen(address)
 		if err != nil {
 			return nil, fmt.Errorf("%s for %s is in use: choose another port with %s", address, users, flag)

@@ -12,15 +12,13 @@ package main
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit/machine"
 )
 
@@ -215,22 +213,12 @@ func kind(wrong string) string {
 
 // Random scripts of everyday work and mistakes do not break the rules of judge.
 //
-// RAFT_SEED=N runs only the script of one seed. The members still choose new random election timeouts, so the result
-// may differ. RAFT_LONG=1 runs more scripts, with new seeds. If a script fails, the test shortens the script, which
-// takes a while. With -short, the test does not shorten scripts.
+// RAFT_SEED=N begins with the script of seed N. The members still choose new random election timeouts, so the result
+// may differ. If a script fails, the test shortens the script, which takes a while. With -short, the test does not
+// shorten scripts.
 func TestOperators(t *testing.T) {
 	t.Parallel()
-	first, sequences := uint64(1), uint64(20)
-	if os.Getenv("RAFT_LONG") != "" {
-		first, sequences = rand.Uint64N(1e6), 100
-	}
-	if text := os.Getenv("RAFT_SEED"); text != "" {
-		seed, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		first, sequences = seed, 1
-	}
+	first, sequences := testenv.Seed(t), testenv.Pick[uint64](3, 120)
 	for seed := first; seed < first+sequences; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
