@@ -6,9 +6,9 @@ package e2e
 
 import (
 	"bufio"
-	"crypto/rand"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"regexp"
@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -74,10 +75,11 @@ func undisturbed(t *testing.T, f func(c *Cluster, port string)) {
 
 // If a client sends an invalid request, both ports return an error, or close the connection.
 func TestGarbageOnThePorts(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	undisturbed(t, func(c *Cluster, port string) {
 		noise := make([]byte, 4096)
-		if _, err := rand.Read(noise); err != nil {
+		if _, err := rand.NewChaCha8([32]byte{}).Read(noise); err != nil {
 			t.Fatal(err)
 		}
 		_, peers, _ := net.SplitHostPort(strings.TrimPrefix(c.Nodes[0].Peer, "http://"))
@@ -116,6 +118,7 @@ func TestGarbageOnThePorts(t *testing.T) {
 // A client has 5 s to send its headers, and 30 s for the whole request. After that, the node returns an
 // error. A slow client that stays within these limits can write a value.
 func TestSlowSenders(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	undisturbed(t, func(c *Cluster, port string) {
 		const put = "PUT /unfinished HTTP/1.1\r\nHost: localhost\r\n"
@@ -168,6 +171,7 @@ func TestSlowSenders(t *testing.T) {
 // Incomplete bodies use a limited amount of memory. When the limit is reached, the node rejects further
 // large values with 503.
 func TestHugeBodies(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	undisturbed(t, func(c *Cluster, port string) {
 		began := time.Now()
@@ -208,6 +212,7 @@ func TestHugeBodies(t *testing.T) {
 
 // Thousands of idle connections use little memory each, even if they have announced a large body.
 func TestIdleConnections(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	undisturbed(t, func(c *Cluster, port string) {
 		const idle = 2000

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -25,6 +26,14 @@ type chaos struct {
 
 	mu      sync.Mutex
 	members map[int]string // the URLs for clients, by position
+	random  *rand.Rand
+}
+
+// intN returns a random number from 0 to n-1.
+func (c *chaos) intN(n int) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.random.IntN(n)
 }
 
 // urls returns the URLs of the current members, for clients.
@@ -38,8 +47,8 @@ func (c *chaos) urls() []string {
 func (c *chaos) some() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	members := slices.Collect(maps.Keys(c.members))
-	return members[rand.IntN(len(members))]
+	members := slices.Sorted(maps.Keys(c.members))
+	return members[c.random.IntN(len(members))]
 }
 
 // replace adds a new member, and removes another member, which need not be running.
@@ -67,9 +76,9 @@ func (c *chaos) replace(old int) {
 }
 
 // sleep waits for a random time, up to a limit, or until ctx ends.
-func sleep(ctx context.Context, limit time.Duration) {
+func (c *chaos) sleep(ctx context.Context, limit time.Duration) {
 	select {
-	case <-time.After(rand.N(limit)):
+	case <-time.After(limit / 1000 * time.Duration(c.intN(1000))):
 	case <-ctx.Done():
 	}
 }
@@ -77,28 +86,24 @@ func sleep(ctx context.Context, limit time.Duration) {
 // inTurns applies each fault to a random member, in random order, and repeats this until ctx ends.
 func (c *chaos) inTurns(ctx context.Context, troubles map[string]func(i int)) {
 	for ctx.Err() == nil {
-		names := slices.Collect(maps.Keys(troubles)) // in random order
-		for _, name := range names {
-			if ctx.Err() == nil {
-				i := c.some()
-				c.t.Logf("node %d: %s", i+1, name)
-				troubles[name](i)
-				sleep(ctx, 2*time.Second)
-			}
+		for names := slices.Sorted(maps.Keys(troubles)); len(names) > 0 && ctx.Err() == nil; {
+			i, next := c.some(), c.intN(len(names))
+			c.t.Logf("node %d: %s", i+1, names[next])
+			troubles[names[next]](i)
+			names = slices.Delete(names, next, next+1)
+			c.sleep(ctx, 2*time.Second)
 		}
 	}
 }
 
 // In spite of all faults, the history is linearizable, no rejected write is applied, and in the end all
-// nodes have the same keys. The test takes 15 s, or 2 minutes with RAFT_LONG.
+// nodes have the same keys. The test takes 15 s, or 2 minutes in its long form.
 func TestChaos(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
-	length := 15 * time.Second
-	if os.Getenv("RAFT_LONG") != "" {
-		length = 2 * time.Minute
-	}
+	length := testenv.Pick(15*time.Second, 2*time.Minute)
 	c := &chaos{Cluster: Start(t, 3, "--snapshot-entries", "500"), t: t, members: map[int]string{}}
-	c.network = c.BadNetwork()
+	c.network, c.random = c.BadNetwork(), rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	for i := range c.Nodes {
 		c.members[i] = c.URL(i, "")
 	}
@@ -111,7 +116,7 @@ func TestChaos(t *testing.T) {
 		during := func(begin func(i int)) func(int) {
 			return func(i int) {
 				begin(i)
-				sleep(ctx, 3*time.Second)
+				c.sleep(ctx, 3*time.Second)
 				c.network.Mend()
 			}
 		}
@@ -124,7 +129,7 @@ func TestChaos(t *testing.T) {
 			"broken connections": func(i int) {
 				for range 10 {
 					c.network.Break(i)
-					sleep(ctx, 200*time.Millisecond)
+					c.sleep(ctx, 200*time.Millisecond)
 				}
 			},
 		})
@@ -132,17 +137,17 @@ func TestChaos(t *testing.T) {
 	c.inTurns(ctx, map[string]func(int){
 		"paused": func(i int) {
 			c.Nodes[i].Pause()
-			sleep(ctx, 4*time.Second)
+			c.sleep(ctx, 4*time.Second)
 			c.Nodes[i].Resume()
 		},
 		"stopped": func(i int) {
 			c.Nodes[i].Stop()
-			sleep(ctx, 2*time.Second)
+			c.sleep(ctx, 2*time.Second)
 			c.Nodes[i].Start()
 		},
 		"killed": func(i int) {
 			c.Nodes[i].Kill()
-			sleep(ctx, 2*time.Second)
+			c.sleep(ctx, 2*time.Second)
 			c.Nodes[i].Start()
 		},
 		"killed with all other nodes": func(int) {
@@ -168,6 +173,7 @@ func TestChaos(t *testing.T) {
 // The check of the history finds a deliberate fault. Otherwise, a successful check would not prove
 // anything. In this test, an isolated node returns stale values.
 func TestStaleReadIsFound(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c, clients := newCanary(t)
 	network := c.BadNetwork()
@@ -184,6 +190,7 @@ func TestStaleReadIsFound(t *testing.T) {
 
 // The check also finds a lost write. In this test, all disks lose a write after they have synced it.
 func TestLostWriteIsFound(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c, clients := newCanary(t)
 	for _, n := range c.Nodes {

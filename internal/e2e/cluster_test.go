@@ -192,28 +192,18 @@ func (n *Node) SaysRemoved() {
 	}
 }
 
-// SmallDisk returns a directory on a separate disk of the given size. The test is skipped if it cannot mount
-// such a disk.
+// SmallDisk returns a directory on a separate disk of the given size. It needs root on Linux.
 func SmallDisk(t testing.TB, mebibytes int) string {
 	t.Helper()
-	dir, err := mountSmallDisk(t, mebibytes)
-	if err != nil {
-		t.Skipf("this test needs a small disk, which only root on Linux can mount: %v", err)
-	}
-	return dir
-}
-
-func mountSmallDisk(t testing.TB, mebibytes int) (dir string, err error) {
-	t.Helper()
-	dir = t.TempDir()
+	dir := t.TempDir()
 	options := fmt.Sprintf("size=%dm", mebibytes)
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", options, "tmpfs", dir).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w %s", err, out)
+		t.Fatalf("mount a small disk: %v %s", err, out)
 	}
 	t.Cleanup(func() {
 		if out, err := exec.Command("umount", dir).CombinedOutput(); err != nil {
 			t.Errorf("umount %s: %v %s", dir, err, out)
 		}
 	})
-	return dir, nil
+	return dir
 }

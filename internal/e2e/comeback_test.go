@@ -10,12 +10,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -49,21 +49,14 @@ type comingBack struct {
 
 // After faults in any order, every member soon accepts writes again, and no write is lost.
 //
-// RAFT_SEED repeats the choices of a run, but not its timing. With RAFT_LONG, the test runs for 3 minutes,
+// RAFT_SEED repeats the choices of a run, but not its timing. In its long form, the test runs for 3 minutes,
 // also with three nodes, and checks how long writes pause.
 func TestEveryClusterComesBack(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
-	seed, end, sizes := uint64(1), time.Now(), []int{1, 5}
-	if os.Getenv("RAFT_LONG") != "" {
-		seed, end, sizes = rand.Uint64N(1e6), end.Add(3*time.Minute), []int{1, 3, 5}
-	}
-	if text := os.Getenv("RAFT_SEED"); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for ; ; seed++ {
+	end := time.Now().Add(testenv.Pick(0, 3*time.Minute))
+	sizes := testenv.Pick([]int{1, 5}, []int{1, 3, 5})
+	for seed := testenv.Seed(t); ; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			for _, nodes := range sizes {
 				t.Run(fmt.Sprint(nodes), func(t *testing.T) {
@@ -138,9 +131,9 @@ func (c *comingBack) note(format string, args ...any) {
 func (c *comingBack) add() *Node {
 	c.t.Helper()
 	n := c.Cluster.add()
-	if disk, err := mountSmallDisk(c.t, 64); err == nil {
-		c.disks[n] = disk
-		n.Dir = filepath.Join(disk, "node")
+	if testenv.IsLinuxRoot() {
+		c.disks[n] = SmallDisk(c.t, 64)
+		n.Dir = filepath.Join(c.disks[n], "node")
 	}
 	return n
 }
@@ -374,7 +367,7 @@ func (c *comingBack) goesOn() {
 	c.writers.more(c.t, 20)
 	took := time.Since(began)
 	c.note("writes succeed after %v", took)
-	if took > gap+c.allowance && os.Getenv("RAFT_LONG") != "" {
+	if took > gap+c.allowance && testenv.LongForm() {
 		c.t.Errorf("writes succeeded only after %v", took)
 	}
 }
@@ -483,7 +476,7 @@ func (c *comingBack) isBack() {
 	}
 	took := time.Since(began)
 	c.note("%d members accept writes after %v", len(members), took)
-	if took > comeback+c.allowance && os.Getenv("RAFT_LONG") != "" {
+	if took > comeback+c.allowance && testenv.LongForm() {
 		c.t.Errorf("every member accepts writes only after %v", took)
 	}
 	for _, n := range c.Nodes {

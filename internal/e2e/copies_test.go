@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -46,6 +47,7 @@ func (c *Cluster) session(at, i int) (began uint64) {
 // with the two older copies form a cluster. The member with the newest copy has committed entries that this cluster
 // lacks, so it stops, and explains how to keep either of the two histories.
 func TestCopiesOfDifferentMoments(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		elections bool // between the copies, so that both histories can have had a leader in the same term
@@ -113,6 +115,7 @@ func TestCopiesOfDifferentMoments(t *testing.T) {
 // copies. The members with the two older copies stop, because other members have recorded later sessions of these
 // members. The newest copy contains all acknowledged writes, and can begin a new cluster.
 func TestCopiesOfDifferentSessions(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	var copies []string
@@ -147,6 +150,7 @@ func TestCopiesOfDifferentSessions(t *testing.T) {
 // All data directories are replaced by copies that were made together, while all members were stopped. Later
 // writes are lost on every node.
 func TestRestoreAllMembers(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	testkit.Put(t, c.URL(0, "/k"), "copied")
@@ -175,6 +179,7 @@ func TestRestoreAllMembers(t *testing.T) {
 // The newest copy starts a new cluster, and two new members join. Then the cluster tolerates the loss of its first
 // member. A member of the old cluster exits.
 func TestNewestCopyGetsNewMembers(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	testkit.Put(t, c.URL(0, "/k"), "v")
@@ -202,6 +207,7 @@ func TestNewestCopyGetsNewMembers(t *testing.T) {
 // A node first runs as a cluster of its own, and later starts together with two other nodes. It must not join these
 // nodes with its old data. The advice in the error works.
 func TestOneWasTriedAlone(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := New(t, 3)
 	first := c.Nodes[0]
@@ -227,6 +233,7 @@ func TestOneWasTriedAlone(t *testing.T) {
 // A member that started with a wrong --cluster accepts a corrected --cluster, as long as it has no vote and no
 // data. Later, the list in the data directory takes precedence.
 func TestFirstCommandLineIsCorrected(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := New(t, 3)
 	list := func(order ...int) (urls string) {
@@ -261,6 +268,7 @@ func TestFirstCommandLineIsCorrected(t *testing.T) {
 // With --force-new-cluster, a backup refuses to start at the address of a member whose cluster still has a
 // leader. At its own address, it starts a new cluster.
 func TestBackupBesideItsCluster(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	testkit.Put(t, c.URL(0, "/k"), "backup")
@@ -284,6 +292,7 @@ func TestBackupBesideItsCluster(t *testing.T) {
 // An operator moves the data directory of a running node, and later moves it back. Meanwhile, the node serves
 // reads, but rejects writes, because new writes would be lost in a restart.
 func TestDirectoryIsTakenAway(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 1)
 	n := c.Nodes[0]

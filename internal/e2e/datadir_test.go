@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -131,6 +132,7 @@ func writeFile(t *testing.T, path, content string) {
 // A node refuses to start with a data directory that is in use or belongs to another member. It also refuses an empty
 // directory if other members have recorded that this member had data, because the member has lost its votes.
 func TestForeignDataDirs(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	testkit.Put(t, c.URL(0, "/a"), "x")
@@ -176,6 +178,7 @@ func TestForeignDataDirs(t *testing.T) {
 // If the other members are down when a member starts without its data, it cannot notice the loss. It exits as soon as
 // it exchanges messages with a member that has recorded its old incarnation.
 func TestWipedWhileTheOthersAreDown(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	c.Lead(2) // so that all members record the incarnation of member 3
@@ -199,6 +202,7 @@ func TestWipedWhileTheOthersAreDown(t *testing.T) {
 // One of two members has lost its disk, so no majority is left that could remove the lost member. The other member
 // continues as a new cluster, as the error advises, and a new member joins.
 func TestWipedWithoutAMajority(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 2)
 	wiped, left := c.Nodes[0], c.Nodes[1]
@@ -222,6 +226,7 @@ func TestWipedWithoutAMajority(t *testing.T) {
 // After a restart, the stored members take precedence over those on the command line, and one log line contains both
 // lists. If the lists have nothing in common, the node refuses to start, because the data belongs to another cluster.
 func TestStoredMembersWin(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 1, "--snapshot-entries", "5", "--log-format", "text")
 	n := c.Nodes[0]
@@ -286,6 +291,7 @@ func TestStoredMembersWin(t *testing.T) {
 // If the other members are lost, --force-new-cluster starts a new cluster from one member's data, even if that member
 // was removed. The new cluster has a different ID, so that the old members do not accept the new cluster.
 func TestForceNewCluster(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	t.Run("member", func(t *testing.T) { testForceNewCluster(t, false) })
 	t.Run("removed", func(t *testing.T) { testForceNewCluster(t, true) })

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -86,6 +87,7 @@ var mebibyte = strings.Repeat("x", 1<<20)
 // more writes than fit on the full disk. The member with the full disk serves stale reads, and rejects other
 // requests with the reason, even after a restart. When its disk has free space again, it catches up.
 func TestOneFullDisk(t *testing.T) {
+	testenv.NeedRoot(t)
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("it is the leader: %v", leads), func(t *testing.T) {
 			t.Parallel()
@@ -132,6 +134,7 @@ func TestOneFullDisk(t *testing.T) {
 // members. Deletes, elections and membership changes still work, even after restarts. When the disks have free
 // space again, the cluster accepts writes.
 func TestAllDisksAreFull(t *testing.T) {
+	testenv.NeedRoot(t)
 	t.Parallel()
 	c := New(t, 3)
 	disks := smallDisks(t, 64, c.Nodes...)
@@ -169,18 +172,22 @@ func TestAllDisksAreFull(t *testing.T) {
 // Only clients fill the disks. The members keep enough free space for deletes, and for the snapshot that frees
 // space.
 func TestDataFillDisks(t *testing.T) {
+	testenv.NeedRoot(t)
 	t.Parallel()
 	c := New(t, 3)
 	smallDisks(t, 100, c.Nodes...)
 	c.Start()
 	taken := 0
-	testkit.WaitFor(t, "a write to be rejected", func() bool {
-		a := testkit.Do("PUT", c.URL(taken%3, fmt.Sprintf("/%d", taken)), mebibyte)
-		if a.Status == 204 {
-			taken++
-		}
-		return a.Status == 503 && strings.Contains(a.Body, "disk") || taken == 100
-	})
+	for isFull := false; !isFull && taken < 100; {
+		testkit.WaitFor(t, "a write to be accepted or rejected", func() bool {
+			a := testkit.Do("PUT", c.URL(taken%3, fmt.Sprintf("/%d", taken)), mebibyte)
+			if a.Status == 204 {
+				taken++
+			}
+			isFull = a.Status == 503 && strings.Contains(a.Body, "disk")
+			return a.Status == 204 || isFull
+		})
+	}
 	if taken < 10 || taken == 100 {
 		t.Errorf("members with disks of 100 MiB accepted %d MiB of data", taken)
 	}
@@ -197,6 +204,7 @@ func TestDataFillDisks(t *testing.T) {
 
 // A node also works on a partition that is hardly larger than a regular segment of the log.
 func TestSmallPartition(t *testing.T) {
+	testenv.NeedRoot(t)
 	t.Parallel()
 	c := New(t, 1)
 	smallDisks(t, 20, c.Nodes...)
@@ -215,6 +223,7 @@ func TestSmallPartition(t *testing.T) {
 
 // If the disk has too little space for a snapshot, the node logs an error, and takes the snapshot later.
 func TestNoRoomForASnapshot(t *testing.T) {
+	testenv.NeedRoot(t)
 	t.Parallel()
 	c := New(t, 1, "--snapshot-entries", "12")
 	disk := smallDisks(t, 64, c.Nodes...)[0]
@@ -238,6 +247,7 @@ func TestNoRoomForASnapshot(t *testing.T) {
 // The log is compacted after each snapshot, so with large values it stays small even without
 // --snapshot-entries.
 func TestDiskUseIsBounded(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 1)
 	value := strings.Repeat("x", 1<<20)

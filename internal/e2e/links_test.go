@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -68,7 +69,7 @@ func (l *linked) load(length time.Duration) map[string]int {
 	for i := 0; ctx.Err() == nil; i++ {
 		ask("GET", i%3, "/k", "")
 		ask("GET", i%3, "/-/ready", "")
-		sleep(ctx, 20*time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
 	}
 	clients.Wait()
 	l.t.Log(answers)
@@ -77,6 +78,7 @@ func (l *linked) load(length time.Duration) map[string]int {
 
 // With a delay of 150 ms between members, all requests succeed, and there is no leader change.
 func TestLongLinks(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := startLinked(t)
 	c.Slow(Any, 150*time.Millisecond)
@@ -103,7 +105,7 @@ func TestLongLinks(t *testing.T) {
 
 // While large values fill the lines, heartbeats and reads still arrive in time.
 func TestFullLines(t *testing.T) {
-	t.Parallel()
+	testenv.SkipIfQuick(t)
 	c := startLinked(t)
 	c.Limit(Any, 100e6)
 	answers := c.load(4 * time.Second)
@@ -121,6 +123,7 @@ func TestFullLines(t *testing.T) {
 
 // If clients write more than the lines can carry, some writes fail, but there is no leader change.
 func TestOverloadedLines(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := startLinked(t)
 	c.Limit(Any, 10e6)
@@ -134,6 +137,7 @@ func TestOverloadedLines(t *testing.T) {
 // A value of 1 MiB needs 2 s to reach the followers, which is longer than an election timeout. It must not
 // cause a leader change.
 func TestLargeValueOnSlowLines(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := startLinked(t)
 	c.Limit(Any, 8e6)

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -141,21 +142,14 @@ func (l *load) check(t *testing.T) {
 	t.Logf("%d writes returned 204, and %d returned 503", len(l.written), len(l.refused))
 }
 
-// long returns the first number, or the second number with RAFT_LONG.
-func long(short, long int) int {
-	if os.Getenv("RAFT_LONG") != "" {
-		return long
-	}
-	return short
-}
-
 // After a crash of the leader, writes succeed again after about an election timeout. The test kills the
-// leader 3 times, or 20 times with RAFT_LONG, and then also checks the median.
+// leader 3 times, or 20 times in its long form, and then also checks the median.
 func TestLeaderKilled(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	c := Start(t, 3)
 	l := startLoad(t, c, 16, "")
 	var pauses []time.Duration
-	for range long(3, 20) {
+	for range testenv.Pick(3, 20) {
 		lead := c.Leader()
 		l.more(t, 100)
 		l.pause()
@@ -180,6 +174,7 @@ func TestLeaderKilled(t *testing.T) {
 // During a rolling restart, no write is lost, and writes pause for less than an election timeout, because a
 // leader transfers leadership before it stops. It does not transfer leadership to a learner.
 func TestRollingRestart(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	c := Start(t, 3)
 	c.Ready(c.Invite(0))
 	l := startLoad(t, c, 16, "")
@@ -199,12 +194,13 @@ func TestRollingRestart(t *testing.T) {
 }
 
 // While the leader is running, there is no election, even if all nodes are busy. The test takes 5 s, or a
-// minute with RAFT_LONG.
+// minute in its long form.
 func TestNoFalseElections(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	c := Start(t, 3)
 	before := statusOf(t, c, 0)
 	l := startLoad(t, c, 256, strings.Repeat("x", 100))
-	time.Sleep(time.Duration(long(5, 60)) * time.Second)
+	time.Sleep(testenv.Pick(5*time.Second, time.Minute))
 	l.stop()
 	for i := range c.Nodes {
 		if now := statusOf(t, c, i); now.Term != before.Term && l.slowest < electionTimeout/2 {
@@ -215,8 +211,9 @@ func TestNoFalseElections(t *testing.T) {
 }
 
 // Without a majority, a node rejects writes, never applies them later, and uses a limited amount of memory.
-// The test takes 8 s, or a minute with RAFT_LONG.
+// The test takes 8 s, or a minute in its long form.
 func TestFloodWithoutQuorum(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	c := Start(t, 3)
 	testkit.Put(t, c.URL(0, "/k"), "v")
 	memory := func() int { // MiB
@@ -235,7 +232,7 @@ func TestFloodWithoutQuorum(t *testing.T) {
 	c.Nodes[1].Stop()
 	c.Nodes[2].Stop()
 	l := startLoad(t, c, 200, strings.Repeat("x", 10<<10))
-	time.Sleep(time.Duration(long(8, 60)) * time.Second)
+	time.Sleep(testenv.Pick(8*time.Second, time.Minute))
 	began := time.Now()
 	l.stop()
 	if took := time.Since(began); took > 7*time.Second {

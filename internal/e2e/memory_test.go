@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -29,6 +30,7 @@ func fill(t *testing.T, c *Cluster, value string) (taken int) {
 
 // A cluster whose memory is full rejects only requests that need more memory. It has all data after a restart.
 func TestFullMemory(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	c := New(t, 3)
 	t.Setenv("GOMEMLIMIT", "100MiB")
 	c.Start()
@@ -75,6 +77,7 @@ func TestFullMemory(t *testing.T) {
 // If a learner has too little memory for the data, the cluster still accepts new keys, even through the
 // learner. But the learner cannot be promoted until it has more memory.
 func TestLearnerWithLittleMemory(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	c := Start(t, 1)
 	value := strings.Repeat("x", 1_000_000)
 	for i := range 17 {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -32,6 +33,7 @@ func (c *Cluster) Move(via, i int) {
 // the new address from the leader, even if the leader is the member that has moved. It also votes for the moved
 // member, which in the end is the only running member with the last write.
 func TestMovedMemberIsAnswered(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 5)
 	c.Lead(1)
@@ -60,6 +62,7 @@ func TestMovedMemberIsAnswered(t *testing.T) {
 // without the last write. The other follower can detect the loss, even though followers do not need to send each
 // other messages.
 func TestFollowerDetectsAWipedFollower(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	c.Lead(2)
@@ -90,6 +93,7 @@ func TestFollowerDetectsAWipedFollower(t *testing.T) {
 // their errors name the flag that helps. With this flag, the cluster works again. No node connects to the old
 // addresses, where another cluster with a copy of the data may run.
 func TestAllMembersMove(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		c := Start(t, nodes)
@@ -199,6 +203,7 @@ func nobodyCalls(t *testing.T, address string) (end func()) {
 // the third member starts, it exits with an error, and the new cluster keeps its own data. The member can
 // join after its directory is deleted.
 func TestForgottenMember(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	for name, early := range map[string]bool{"it starts later": false, "it starts together with the other members": true} {
 		t.Run(name, func(t *testing.T) {
@@ -260,6 +265,7 @@ func forgetMember(t *testing.T, early bool) {
 // All members move, and then move back to their first addresses. Then two of them move again while the
 // third is lost, so its old address stays in --cluster.
 func TestMembersMoveAgain(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	testkit.Put(t, c.URL(0, "/k"), "0")

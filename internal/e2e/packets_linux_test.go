@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -16,6 +17,8 @@ import (
 // could stay silent for about as long as the outage has lasted. In this test, one of three members is
 // down, so the other two need their connection for a majority.
 func TestPacketsVanish(t *testing.T) {
+	testenv.NeedRoot(t)
+	testenv.NeedPrograms(t, "ip", "nft")
 	t.Parallel()
 	if !hasOwnNetwork(t) {
 		return
@@ -50,11 +53,6 @@ func hasOwnNetwork(t *testing.T) bool {
 	if os.Getenv(inside) != "" {
 		mustRun(t, "ip", "link", "set", "lo", "up")
 		return true
-	}
-	for _, tool := range []string{"ip", "nft"} {
-		if _, err := exec.LookPath(tool); err != nil || os.Getuid() != 0 {
-			t.Skipf("this test drops packets, so it needs root, and the programs ip and nft (in Debian's packages iproute2 and nftables)")
-		}
 	}
 	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), inside+"=1")

@@ -3,9 +3,6 @@
 package e2e
 
 import (
-	"os/exec"
-	"strconv"
-	"strings"
 	"syscall"
 
 	"example.com/raftexample/internal/testkit"
@@ -16,8 +13,8 @@ func (p *Process) Pause() {
 	p.t.Helper()
 	p.Signal(syscall.SIGSTOP)
 	testkit.WaitFor(p.t, "the pause", func() bool { // the signal takes effect only after a moment
-		state, err := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(p.Pid())).Output()
-		return err == nil && strings.HasPrefix(string(state), "T")
+		pid, err := syscall.Wait4(p.Pid(), nil, syscall.WUNTRACED|syscall.WNOHANG, nil)
+		return err == nil && pid != 0
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -84,6 +85,7 @@ func TestCertificates(t *testing.T) {
 // If a new cluster uses a port of an existing cluster, both clusters work independently. Each member logs
 // only once that a member of another cluster has sent it messages.
 func TestTwoClustersOnTheSamePorts(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	testkit.Put(t, c.URL(0, "/k"), "old")
@@ -123,6 +125,7 @@ func TestTwoClustersOnTheSamePorts(t *testing.T) {
 // A node executes a request that another member of its cluster has forwarded. It rejects a forwarded
 // request from another cluster or without a sender, and does not forward a request a second time.
 func TestForwardedRequests(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	c.Lead(0)
@@ -153,6 +156,7 @@ func TestForwardedRequests(t *testing.T) {
 // Of several concurrent membership changes, the cluster makes exactly the changes that it acknowledges
 // with 204.
 func TestConcurrentChanges(t *testing.T) {
+	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	var made [8]bool

@@ -79,6 +79,7 @@ func newTerminal(t *testing.T) *terminal {
 	rpc := ports[len(documentedPorts)]
 	term.env = append(
 		os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "DIR="+term.dir, "GO="+realGo, "GOREMAN="+goreman, "GOBIN="+filepath.Join(term.dir, "installed"),
+		"RAFT_LONG=", "RAFT_SEED=", // as in a reader's terminal
 		"GOREMAN_RPC_ADDR=127.0.0.1", "GOREMAN_RPC_PORT="+rpc, "GOREMAN_RPC_SERVER=127.0.0.1:"+rpc,
 	)
 	t.Cleanup(term.killNodes)
@@ -91,6 +92,9 @@ const (
 	removed      = "this member was removed from the cluster"
 )
 
+// benchTime finds the length of a benchmark. One request shows that the command works.
+var benchTime = regexp.MustCompile(`-benchtime \d+x`)
+
 // do runs a command. If the command needs a running cluster, do starts one first.
 func (term *terminal) do(c command) {
 	term.t.Helper()
@@ -102,15 +106,13 @@ func (term *terminal) do(c command) {
 	case c.line == "go test ./...": // skip the command, because this test is part of it
 	case c.line == stopAll:
 		term.interrupt()
-	case strings.Contains(c.line, "| jq") && !isInstalled("jq"):
-		term.t.Logf("skipped, because jq is not installed: %s", c.line)
 	case c.line == startCluster, strings.HasPrefix(c.line, "go run . --id"), strings.HasPrefix(c.line, "./raftexample --id"):
 		term.start(c.line)
 	case strings.HasPrefix(c.line, "curl"):
 		term.curl(c)
 	default:
-		cmd := term.command(c.line)
-		if strings.HasPrefix(c.line, "go test") || strings.Contains(c.line, "go install") {
+		cmd := term.command(benchTime.ReplaceAllString(c.line, "-benchtime 1x"))
+		if strings.Contains(c.line, "go test") || strings.Contains(c.line, "go install") {
 			cmd.Dir = "../.."
 		}
 		out, err := cmd.CombinedOutput()
@@ -118,11 +120,6 @@ func (term *terminal) do(c command) {
 			term.t.Fatalf("%s: %v\n%s", c.line, err, out)
 		}
 	}
-}
-
-func isInstalled(program string) bool {
-	_, err := exec.LookPath(program)
-	return err == nil
 }
 
 func (term *terminal) command(line string) *exec.Cmd {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit"
 )
 
@@ -17,10 +18,8 @@ import (
 // contains a command that corrects the owner, and the command works. The error for port 80 explains why
 // that user cannot use it.
 func TestOtherUser(t *testing.T) {
+	testenv.NeedRoot(t)
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can start a node as another user")
-	}
 	const nobody = 65534
 	dir, err := os.MkdirTemp("", "raftexample-user") // not t.TempDir, which other users cannot read
 	if err != nil {
