@@ -1,0 +1,94 @@
+// Guards stop a member that would do harm, but never a healthy one.
+
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+// A cluster has grown from one member, whose --cluster still lists only itself. One day, the disk of this member is not mounted. It
+// must not continue as a second cluster.
+func TestFirstMemberStartsWithoutItsDisk(t *testing.T) {
+	t.Parallel()
+	for id, script := range map[string]string{"1": grow() + put, "2": forcedThree()} {
+		story(t, script+strings.ReplaceAll(`
+			kill $nID; wait $nID
+			mv raftexample-ID disk
+			raftexample --id ID --cluster ID=http://127.0.0.1:ID2379 --port ID2380 & nID=$!
+			sleep 30`, "ID", id), func(s *shell) {
+			if status, _ := s.request("PUT", "http://127.0.0.1:"+id+"2380/other", "1"); status != 0 {
+				t.Errorf("member %s returns %d for a write, and %q for an earlier key", id, status, s.reads("k", id+"2380"))
+			}
+		})
+	}
+}
+
+// Member 3 follows a move, with a typo in the URL of member 2. The typo does not replace the correct URL when member 3 leads.
+func TestTypoOfALateMemberIsNotRecorded(t *testing.T) {
+	t.Parallel()
+	story(t, startAll+put+stopAll+lineOf(moveAll, 0)+lineOf(moveAll, 1)+`sleep 5
+		raftexample --id 3 --cluster http://127.0.0.1:13379,http://127.0.0.1:23397,http://127.0.0.1:33379 --port 32380 --new-addresses & n3=$!
+		sleep 5
+		curl http://127.0.0.1:12380/-/leader -XPUT -d 3
+		sleep 5`, func(s *shell) {
+		if _, list := s.request("GET", "http://127.0.0.1:12380/-/members", ""); !strings.Contains(list, ":23379") {
+			t.Errorf("the members are %s", list)
+		}
+	})
+}
+
+// The voters move, and their --cluster lacks a learner. The learner keeps its address, and follows them.
+func TestLearnerIsMissingFromAMove(t *testing.T) {
+	t.Parallel()
+	story(t, startAll+strings.Join(lines(join("1", "4"))[:3], "\n")+put+stopAll+"kill $n4; wait $n4"+moveAll+`
+		raftexample --id 4 --cluster $moved,http://127.0.0.1:42379 --port 42380 --new-addresses & n4=$!
+		sleep 10`, func(s *shell) {
+		if got := s.reads("k", "42380"); got[0] != "v" {
+			t.Errorf("the learner returns %q", got)
+		}
+	})
+}
+
+// Whatever went wrong in a move, one remedy works: stop all members, start them with --new-addresses and the same complete
+// list, and follow their advice. No acknowledged write is lost.
+func TestOneRemedyForAllMoves(t *testing.T) {
+	t.Parallel()
+	lists := []string{
+		"$three", "$moved",
+		"http://127.0.0.1:13379,http://127.0.0.1:22379,http://127.0.0.1:33379",
+		"http://127.0.0.1:13379,http://127.0.0.1:23379,http://127.0.0.1:34379",
+	}
+	for seed := range uint64(10) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 1))
+			oneOf := func(list ...string) string { return list[r.IntN(len(list))] }
+			script := oneOf(startAll, grow()) + put
+			for round := range 3 {
+				script += strings.ReplaceAll(stopAll, "kill", "kill -9")
+				all := oneOf(lists...)
+				for _, i := range r.Perm(3) {
+					list, flag := all, "--new-addresses"
+					if round < 2 {
+						list, flag = oneOf(all, all, oneOf(lists...)), oneOf(flag, flag, flag, "")
+					}
+					if round == 2 || r.IntN(5) > 0 {
+						script += fmt.Sprintf("raftexample --id %d --cluster %s --port %[1]d2380 %[3]s & n%[1]d=$!\nsleep %[4]s\n", i+1, list, flag, oneOf("0", "0.7", "3"))
+					}
+				}
+				script += oneOf("", fmt.Sprintf("curl http://127.0.0.1:12380/k%d -XPUT -d 1\n", round))
+			}
+			story(t, script+"sleep 5", func(s *shell) {
+				if len(s.stopped()) > 0 {
+					t.Log("advice was needed")
+					s.followAdvice()
+				}
+				if wrong := s.judge(); wrong != "" {
+					t.Error(result{wrong, s.typed, s.log.String()})
+				}
+			})
+		})
+	}
+}
