@@ -221,6 +221,16 @@ func TestSmallPartition(t *testing.T) {
 	}
 }
 
+// A node works on a file system that does not report its size.
+func TestDiskWithoutASize(t *testing.T) {
+	testenv.NeedRoot(t)
+	t.Parallel()
+	c := New(t, 1)
+	smallDisks(t, 0, c.Nodes...) // for tmpfs, 0 means that there is no limit
+	c.Start()
+	testkit.Put(t, c.URL(0, "/k"), "v")
+}
+
 // If the disk has too little space for a snapshot, the node logs an error, and takes the snapshot later.
 func TestNoRoomForASnapshot(t *testing.T) {
 	testenv.NeedRoot(t)

@@ -175,3 +175,15 @@ func TestSnapshotMakesRoom(t *testing.T) {
 		must(t, s.Close())
 	})
 }
+
+// Some file systems, such as ramfs, report a size of 0. They are not full.
+func TestDiskWithoutASize(t *testing.T) {
+	disk, o := onSmall(0)
+	disk.total = 0
+	s := mustOpen(t, o)
+	defer s.Close()
+	saveTo(t, s, 3)
+	if s.IsFull() {
+		t.Error("the disk is full")
+	}
+}

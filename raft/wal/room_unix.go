@@ -13,7 +13,7 @@ func diskRoom(dir string) (free, total int64, err error) {
 	if err := syscall.Statfs(dir, &s); err != nil {
 		return 0, 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	return int64(s.Bavail) * int64(s.Bsize), int64(s.Blocks) * int64(s.Bsize), nil
+	return int64(s.Bavail) * blockSize(&s), int64(s.Blocks) * blockSize(&s), nil
 }
 
 // isLinked reports whether a file has several names (hard links).
