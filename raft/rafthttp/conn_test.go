@@ -8,13 +8,17 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
 // nameServers answer every query with 127.0.0.1, except the next silent ones, which they ignore.
-type nameServers struct{ silent atomic.Int64 }
+type nameServers struct {
+	silent atomic.Int64
+	ipv6   byte // how many times they also return ::1
+}
 
 // dial simulates a connection to a name server.
 func (s *nameServers) dial(context.Context, string, string) (net.Conn, error) {
@@ -43,6 +47,11 @@ func (s *nameServers) dial(context.Context, string, string) (net.Conn, error) {
 		if isA := answer[end-3] == 1; isA {
 			answer[7] = 1
 			answer = append(answer, 0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 127, 0, 0, 1)
+		} else {
+			answer[7] = s.ipv6
+			for range s.ipv6 {
+				answer = append(append(answer, 0xc0, 12, 0, 28, 0, 1, 0, 0, 0, 60, 0, 16), net.IPv6loopback...)
+			}
 		}
 		theirs.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(answer))), answer...))
 	}()
@@ -97,4 +106,35 @@ func TestSlowNameServers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// If the addresses of one family drop all packets, an address of the other family is tried soon. The next connection
+// uses that address immediately.
+func TestAddressesThatDropPackets(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	n := &network{resolver: &net.Resolver{PreferGo: true, Dial: (&nameServers{ipv6: 3}).dial}}
+	if _, err := n.resolver.LookupHost(t.Context(), "peer.example."); err != nil { // see TestSlowNameServers
+		t.Fatal(err)
+	}
+	n.control = func(ctx context.Context, network, _ string, _ syscall.RawConn) error {
+		if network == "tcp6" {
+			<-ctx.Done()
+		}
+		return ctx.Err()
+	}
+	synctest.Test(t, func(t *testing.T) {
+		for _, within := range []time.Duration{300 * time.Millisecond, 0} {
+			began := time.Now()
+			conn, err := n.dial(t.Context(), "tcp", net.JoinHostPort("peer.example.", port))
+			if took := time.Since(began); err != nil || took > within {
+				t.Fatalf("dial returned %v after %v, want a connection within %v", err, took, within)
+			}
+			conn.Close()
+		}
+	})
 }
