@@ -32,6 +32,7 @@ func (n *node) run() {
 		proposals chan struct{} // nil while proposals have to wait for a leader
 		lead      uint64
 		overdue   bool // a tick has passed since the last Ready was done
+		received  int  // messages that have arrived while a Ready waits for Advance
 	)
 	for {
 		if advancec == nil {
@@ -56,6 +57,11 @@ func (n *node) run() {
 			n.propose()
 		case m := <-n.recvc:
 			n.receive(m)
+			if advancec != nil {
+				if received++; received%maxRepeated == 0 {
+					r.outbox.dropRepeated()
+				}
+			}
 		case cc := <-n.confc:
 			wasMember := r.self != nil
 			cs := r.applyConfChange(cc)
@@ -75,7 +81,7 @@ func (n *node) run() {
 			rd = Ready{} // so that its memory can be freed
 		case <-advancec:
 			n.rn.Advance(Ready{}) // the argument is ignored
-			advancec = nil
+			advancec, received = nil, 0
 		case answer := <-n.statusc:
 			answer <- getStatus(r)
 		case <-n.stopc:

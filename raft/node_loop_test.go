@@ -520,3 +520,26 @@ func TestLoopWakesWithoutProposals(t *testing.T) {
 		}
 	})
 }
+
+// While the user is busy with a Ready, for example because the disk hangs, responses do not pile up without a limit. The
+// node still follows a new leader, and keeps the newest responses.
+func TestResponsesAreBoundedWhileAReadyWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := storageWith(1, 2, 3)
+		n := RestartNode(testConfig(1, s))
+		defer n.Stop()
+		mustStepNode(t, n, pb.Message{Type: pb.MsgHeartbeat, From: 2, To: 1, Term: 5})
+		<-n.Ready()
+		for range 20_000 {
+			mustStepNode(t, n, pb.Message{Type: pb.MsgHeartbeat, From: 2, To: 1, Term: 5})
+			mustStepNode(t, n, pb.Message{Type: pb.MsgPreVote, From: 3, To: 1, Term: 6})
+		}
+		mustStepNode(t, n, pb.Message{Type: pb.MsgHeartbeat, From: 3, To: 1, Term: 6})
+		n.Advance()
+		rd, _ := offered(t, n, s)
+		answersNewLeader := slices.ContainsFunc(rd.Messages, func(m pb.Message) bool { return m.Type == pb.MsgHeartbeatResp && m.To == 3 })
+		if len(rd.Messages) > 3*maxRepeated || !answersNewLeader || n.Status().Lead != 3 {
+			t.Errorf("%d messages, a response to the new leader: %t, status %v", len(rd.Messages), answersNewLeader, n.Status())
+		}
+	})
+}
