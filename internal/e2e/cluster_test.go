@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"example.com/raftexample/internal/testkit"
@@ -35,6 +36,7 @@ type Node struct {
 	Dir     string   // the data directory
 	Flags   []string // further flags, which override earlier ones
 	Limit   string   // arguments of the shell's ulimit, such as "-n 256"
+	Attr    *syscall.SysProcAttr
 
 	cluster *Cluster
 }
@@ -106,7 +108,9 @@ func (n *Node) Start(flags ...string) {
 	if n.Limit != "" {
 		args = append([]string{"sh", "-c", "ulimit " + n.Limit + ` && exec "$0" "$@"`}, args...)
 	}
-	n.Process = StartProcess(n.cluster.t, exec.Command(args[0], args[1:]...))
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.SysProcAttr = n.Attr
+	n.Process = StartProcess(n.cluster.t, cmd)
 }
 
 // URL returns the URL of a path on a node, for clients. The path begins with a slash.

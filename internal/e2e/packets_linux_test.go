@@ -45,6 +45,30 @@ func TestPacketsVanish(t *testing.T) {
 	}
 }
 
+// With a wrong MTU, the leader's large packets are lost, so it can no longer replicate its log. Its heartbeats are small
+// enough, but another member must still take over.
+func TestLeadersLargePacketsVanish(t *testing.T) {
+	testenv.NeedRoot(t)
+	testenv.NeedPrograms(t, "ip", "nft")
+	t.Parallel()
+	if !hasOwnNetwork(t) {
+		return
+	}
+	c := New(t, 3)
+	c.Nodes[0].Attr = &syscall.SysProcAttr{Credential: &syscall.Credential{Gid: 4242}} // by which nft recognizes its packets
+	c.Start()
+	c.Lead(0)
+	mustRun(t, "nft", "add table inet mtu; add chain inet mtu out { type filter hook output priority 0; }; "+
+		"add chain inet mtu in { type filter hook input priority 0; }; "+
+		"add rule inet mtu out meta skgid 4242 meta mark set 1; add rule inet mtu in meta mark 1 meta length > 1400 drop")
+	began := time.Now()
+	testkit.Put(t, c.URL(1, "/k"), strings.Repeat("x", 5000))
+	t.Logf("the write succeeded after %v", time.Since(began))
+	if statusOf(t, c, 1).Leader == 1 {
+		t.Error("member 1 is still the leader")
+	}
+}
+
 // hasOwnNetwork reports whether the test runs in its own network namespace, where it can drop packets. If
 // not, it runs the test in a new process with its own network namespace.
 func hasOwnNetwork(t *testing.T) bool {
