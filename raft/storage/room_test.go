@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -185,5 +186,33 @@ func TestDiskWithoutASize(t *testing.T) {
 	saveTo(t, s, 3)
 	if s.IsFull() {
 		t.Error("the disk is full")
+	}
+}
+
+// A storage reports that its disk hangs while a write to the log or to a snapshot does not return.
+func TestHangingDisk(t *testing.T) {
+	for _, dir := range []string{"/wal/", "/snap/"} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := crashfs.New()
+			s := mustOpen(t, on(disk))
+			defer s.Close()
+			disk.Fault = func(op crashfs.Op) error {
+				if op.Kind == "Sync" && strings.HasPrefix(op.Name, dir) {
+					if s.IsHanging() {
+						t.Errorf("%s: the disk hangs as soon as a write begins", dir)
+					}
+					if time.Sleep(3 * time.Second); !s.IsHanging() {
+						t.Errorf("%s: the disk does not hang after 3 s", dir)
+					}
+				}
+				return nil
+			}
+			saveTo(t, s, 3)
+			must(t, write(t, s, 3))
+			disk.Fault = nil
+			if time.Sleep(time.Minute); s.IsHanging() {
+				t.Errorf("%s: the disk still hangs", dir)
+			}
+		})
 	}
 }

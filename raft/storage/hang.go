@@ -1,0 +1,40 @@
+// Hanging: whether the disk still responds.
+
+package storage
+
+import (
+	"sync/atomic"
+	"time"
+
+	pb "example.com/raftexample/raft/raftpb"
+)
+
+// hangsAfter is how long a write may take before the disk counts as hanging.
+const hangsAfter = 2 * time.Second
+
+// IsHanging reports whether a write to the log or to a snapshot has been in progress for two seconds. It may be called
+// from any goroutine.
+func (s *Storage) IsHanging() bool {
+	return max(s.logCall.elapsed(), s.snapshotCall.elapsed()) > hangsAfter
+}
+
+// saveToLog calls the log's Save, and measures it for IsHanging.
+func (s *Storage) saveToLog(hard pb.HardState, entries []pb.Entry, marker pb.SnapshotMetadata, sync bool) error {
+	s.logCall.begin()
+	defer s.logCall.end()
+	return s.log.Save(hard, entries, marker, sync)
+}
+
+// stopwatch measures the call that is in progress.
+type stopwatch struct{ began atomic.Pointer[time.Time] }
+
+func (w *stopwatch) begin() { w.began.Store(new(time.Now())) }
+func (w *stopwatch) end()   { w.began.Store(nil) }
+
+// elapsed returns 0 if no call is in progress.
+func (w *stopwatch) elapsed() time.Duration {
+	if began := w.began.Load(); began != nil {
+		return time.Since(*began)
+	}
+	return 0
+}
