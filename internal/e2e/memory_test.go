@@ -98,3 +98,36 @@ func TestLearnerWithLittleMemory(t *testing.T) {
 	c.Promote(0, learner)
 	testkit.Put(t, c.URL(0, "/newest"), value)
 }
+
+// In a small container, a follower's disk fills up while clients overwrite keys. The follower cannot write a snapshot, so
+// its memory may stay short. The other members still accept writes.
+func TestFullDiskInASmallContainer(t *testing.T) {
+	testenv.NeedRoot(t)
+	t.Setenv("GOMEMLIMIT", "51MiB")
+	c := New(t, 3)
+	disk := smallDisks(t, 200, c.Nodes[2])[0]
+	c.Start()
+	c.Lead(0)
+	for i := range 150 {
+		if i == 25 {
+			fillDisk(t, disk)
+		}
+		testkit.Put(t, c.URL(i%2, fmt.Sprintf("/%d", i%10)), strings.Repeat("x", 1_000_000))
+	}
+	freeDisk(t, disk)
+	testkit.Put(t, c.URL(2, "/0"), "x")
+}
+
+// A node whose memory is too small for its own needs reports this at the start.
+func TestTooLittleMemory(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	for limit, warns := range map[string]bool{"8MiB": true, "51MiB": false} {
+		t.Setenv("GOMEMLIMIT", limit)
+		c := New(t, 1)
+		c.Nodes[0].Start()
+		testkit.Get(t, c.URL(0, "/-/status"))
+		if out := c.Nodes[0].Output(); strings.Contains(out, "too little memory") != warns {
+			t.Errorf("with %s, the node logs:\n%s", limit, out)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package memory
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"example.com/raftexample/internal/web"
+)
+
+// Member describes the memory and the disk of a member.
+type Member struct {
+	ID        uint64
+	Status    // of the memory
+	IsLearner bool
+	IsDown    bool // the member does not respond
+
+	DiskIsFull bool // the disk has room for votes, deletes and membership changes, but not for new data
+	DiskHangs  bool
+}
+
+// decide returns an error if the members have no room for a write. The data uses bytes now, and the write would add more.
+func decide(members []Member, bytes, more int64) error {
+	members = voters(members)
+	if m := smallest(members); more > 0 && m.DataLimit > 0 && bytes+more > m.DataLimit {
+		return web.Errorf(503, "the data uses %d bytes, but member %d has memory for %d: delete some keys, or give that member more memory", bytes, m.ID, m.DataLimit)
+	}
+	var full, down []string
+	for _, m := range members {
+		switch {
+		case m.DiskIsFull:
+			full = append(full, fmt.Sprint(m.ID))
+		case m.IsDown:
+			down = append(down, fmt.Sprint(m.ID))
+		case m.Short && !m.DiskHangs:
+			// A pause gives the member time to write a snapshot, which frees its log. If its disk is full or hangs, the
+			// pause would not end. Such a member soon stops receiving entries, and the others continue without it.
+			return web.Errorf(503, "member %d is short of memory until it has written its next snapshot: retry later", m.ID)
+		}
+	}
+	if len(full) == 0 || len(members)-len(full)-len(down) > len(members)/2 {
+		return nil // if no disk is full, Raft itself detects whether a majority responds
+	}
+	others := ""
+	if len(down) > 0 {
+		others = ", and " + subject(down) + " down"
+	}
+	return web.Errorf(503, "%s almost out of disk space%s: free some space there, or delete keys", subject(full), others)
+}
+
+// voters removes the learners from a list, and sorts the rest by their IDs.
+func voters(members []Member) []Member {
+	members = slices.DeleteFunc(members, func(m Member) bool { return m.IsLearner })
+	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	return members
+}
+
+// smallest returns the member with the lowest limit on data. Its limit is 0 if no member has a known limit.
+func smallest(members []Member) (least Member) {
+	for _, m := range members {
+		if m.DataLimit > 0 && (least.DataLimit == 0 || m.DataLimit < least.DataLimit) {
+			least = m
+		}
+	}
+	return least
+}
+
+// subject returns a subject with its verb, for example "members 1, 2 and 3 are".
+func subject(ids []string) string {
+	last := len(ids) - 1
+	if last == 0 {
+		return "member " + ids[0] + " is"
+	}
+	return "members " + strings.Join(ids[:last], ", ") + " and " + ids[last] + " are"
+}
