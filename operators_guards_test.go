@@ -5,8 +5,10 @@ package main
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 // A cluster has grown from one member, whose --cluster still lists only itself. One day, the disk of this member is not mounted. It
@@ -91,4 +93,33 @@ func TestOneRemedyForAllMoves(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Member 4 has replaced member 3, but --cluster of members 1 and 2 still lists member 3. Somebody restores a backup at that
+// address, as a separate cluster. Members 1 and 2 keep running, even while they have no leader.
+func TestBackupAtTheAddressOfARemovedMember(t *testing.T) {
+	t.Parallel()
+	story(t, startAll+put+`
+		curl http://127.0.0.1:12380/-/members/3 -XDELETE
+		kill $n3; wait $n3`+join("1", "4")+`
+		kill $n4; wait $n4
+		cp -r raftexample-4 restored
+		raftexample --id 4 --cluster 4=http://127.0.0.1:32379 --port 32380 --data-dir restored --force-new-cluster & restored=$!
+		sleep 5
+		kill -9 $n1; wait $n1
+		sleep 10`+lineOf(startAll, 0)+"sleep 10", allReturn(t, "v", "12380", "22380", "32380"))
+}
+
+// Immediately after a leadership transfer, every member reports the new leader, including the old leader.
+func TestLeaderIsKnownAfterATransfer(t *testing.T) {
+	t.Parallel()
+	story(t, startAll, func(s *shell) {
+		for _, id := range []string{"1", "2", "3", "1"} {
+			s.runAll("sleep 5\ncurl http://127.0.0.1:12380/-/leader -XPUT -d " + id)
+			synctest.Wait()
+			if got := s.reads("-/leader", "12380", "22380", "32380"); !slices.Equal(got, []string{id, id, id}) {
+				t.Errorf("after a transfer to member %s, the members report %q", id, got)
+			}
+		}
+	})
 }

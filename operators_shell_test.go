@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -41,12 +42,13 @@ type shell struct {
 	bare []*process              // nodes that started without the data that an earlier node had stored at the same path
 
 	unpowered atomic.Pointer[string] // the address of a machine without power, which does not even refuse connections
+	isolated  atomic.Pointer[string] // the peer address of a member that is in a network partition by itself
 
 	stale string // describes the first read that did not return an acknowledged write, or ""
 }
 
-// dial connects to another machine.
-func (s *shell) dial(system *machine.Process) rafthttp.Dial {
+// dial connects a node to another machine.
+func (s *shell) dial(p *process) rafthttp.Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Second) // like the real dialer
 		defer cancel()
@@ -57,8 +59,33 @@ func (s *shell) dial(system *machine.Process) rafthttp.Dial {
 				return nil, ctx.Err()
 			}
 		}
-		return system.Dial(ctx, network, address)
+		isCut := func() bool {
+			isolated := s.isolated.Load()
+			return isolated != nil && (*isolated == address || *isolated == p.o.PeerAddress())
+		}
+		if isCut() {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		conn, err := p.system.Dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return link{conn, isCut}, nil
 	}
+}
+
+// link is a connection that a network partition can break.
+type link struct {
+	net.Conn
+	isCut func() bool
+}
+
+func (l link) Write(b []byte) (int, error) {
+	if l.isCut() {
+		return 0, errors.Join(errors.New("network is unreachable"), l.Close())
+	}
+	return l.Conn.Write(b)
 }
 
 // process is a node.
@@ -213,7 +240,7 @@ func (s *shell) start(args []string) {
 	system := s.machine.Start()
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{name: name, args: args, system: system, stop: cancel, ended: make(chan struct{}), log: s.log}
-	on := program.Machine{FS: system, SegmentBytes: segmentBytes, Dial: s.dial(system), Listen: func(address string, _ float64, users, flag string) (net.Listener, error) {
+	on := program.Machine{FS: system, SegmentBytes: segmentBytes, Dial: s.dial(p), Listen: func(address string, _ float64, users, flag string) (net.Listener, error) {
 		l, err := system.Listen(address)
 		if err != nil {
 			return nil, fmt.Errorf("%s for %s is in use: choose another port with %s", address, users, flag)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"example.com/raftexample/raft/vfs"
 )
@@ -20,6 +21,7 @@ import (
 type Dir struct {
 	entries map[string]any // a *Dir or a *file
 	full    bool           // see Fill
+	hangs   bool           // see Hang
 }
 
 // file is the content of a file, which consists of bytes, followed by zeros up to size. A log reserves many
@@ -75,6 +77,28 @@ func (m *Machine) Fill(path string, full bool) error {
 	}
 	dir.full = full
 	return nil
+}
+
+// Hang makes Sync block for the files in a directory, or lets it continue.
+func (m *Machine) Hang(path string, hangs bool) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	dir, ok := m.lookup(path).(*Dir)
+	if !ok {
+		return notExist("open", path)
+	}
+	dir.hangs = hangs
+	return nil
+}
+
+// Room returns the free space and the size of the disk of a path. A disk is either empty or full.
+func (p *Process) Room(path string) (free, total int64, err error) {
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	if disk := p.m.diskOf(path); disk != nil && disk.full {
+		return 0, 1 << 30, nil
+	}
+	return 1 << 30, 1 << 30, nil
 }
 
 // diskOf returns the directory that represents the disk of a path, or nil.
@@ -373,5 +397,17 @@ func (o *open) Size() (size int64, err error) {
 	return size, err
 }
 
-func (o *open) Sync() error  { return o.p.do(func() error { return nil }) }
+func (o *open) Sync() error {
+	for hangs := false; ; time.Sleep(100 * time.Millisecond) {
+		err := o.p.do(func() error {
+			dir, _, err := o.p.m.parent(o.path)
+			hangs = err == nil && dir.hangs
+			return nil
+		})
+		if err != nil || !hangs {
+			return err
+		}
+	}
+}
+
 func (o *open) Close() error { return nil }

@@ -1,0 +1,160 @@
+// Faults that Raft tolerates: crashes, network partitions, and disks that are full or hang. The guards must not make
+// them worse. The tests use the simulated machine of operators_shell_test.go, in fake time.
+
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/raftexample/internal/testenv"
+)
+
+// A fault affects one member. It returns the function that ends it.
+type fault struct {
+	name  string
+	begin func(s *shell, p *process) (end func())
+}
+
+var toleratedFaults = []fault{
+	{"crash", func(s *shell, p *process) func() {
+		s.run("kill -9 $" + p.name + "; wait $" + p.name)
+		return func() { s.run(p.command(p.args...)) }
+	}},
+	{"network partition", func(s *shell, p *process) func() {
+		s.isolated.Store(new(p.o.PeerAddress()))
+		return func() { s.isolated.Store(nil) }
+	}},
+	{"disk that hangs", func(s *shell, p *process) func() {
+		hang := func(hangs bool) {
+			for _, dir := range []string{"/wal", "/snap"} {
+				if err := s.machine.Hang(p.o.DataDir+dir, hangs); err != nil {
+					s.t.Fatal(err)
+				}
+			}
+		}
+		hang(true)
+		return func() { hang(false) }
+	}},
+	fullDisk,
+}
+
+var fullDisk = fault{"full disk", func(s *shell, p *process) func() {
+	s.run("fill " + p.o.DataDir)
+	return func() { s.run("empty " + p.o.DataDir) }
+}}
+
+// inject injects a fault into some of the members, for a while. It checks these rules:
+//
+//   - No member stops.
+//   - If the other members are a majority, they accept writes.
+//   - Soon after the fault has ended, every member accepts writes, even if the cluster has been idle.
+func (s *shell) inject(f fault, victims []*process, length time.Duration, beforeEnd func()) {
+	s.t.Helper()
+	healthy := slices.DeleteFunc(s.running(), func(p *process) bool { return slices.Contains(victims, p) })
+	var ends []func()
+	for _, p := range victims {
+		s.run(fmt.Sprintf("# %s of %s, for %v", f.name, p.name, length))
+		ends = append(ends, f.begin(s, p))
+	}
+	if len(healthy) > len(victims) {
+		s.write(healthy[0]) // with retries, because the members may have to elect a leader
+		time.Sleep(5 * time.Second)
+		for range 3 * segmentBytes / largeValue / len(healthy) { // so that a full disk has no room for the log
+			s.mustAccept(healthy, "during the fault")
+		}
+		time.Sleep(length)
+		s.mustAccept(healthy, "at the end of the fault")
+	} else {
+		for _, p := range s.running() {
+			time.Sleep(length / 3)
+			s.request("PUT", "http://"+p.o.Address()+"/large", "may fail")
+		}
+		time.Sleep(length)
+	}
+	beforeEnd()
+	for _, end := range ends {
+		end()
+	}
+	time.Sleep(15 * time.Second)
+	for _, p := range s.stopped() {
+		s.t.Fatal(result{fmt.Sprintf("%s has stopped: %v", p.name, p.err), s.typed, s.log.String()})
+	}
+	s.mustAccept(s.running(), "after the fault")
+	s.write(s.running()[0])
+}
+
+// write writes a new key through a member. The function judge checks that the key is not lost.
+func (s *shell) write(p *process) {
+	s.run(fmt.Sprintf("curl http://%s/k%d -XPUT -d v", p.o.Address(), len(s.writes)))
+}
+
+const largeValue = 32 << 10
+
+// mustAccept sends one write to each member, without a retry.
+func (s *shell) mustAccept(members []*process, when string) {
+	s.t.Helper()
+	for _, p := range members {
+		if status, body := s.request("PUT", "http://"+p.o.Address()+"/large", strings.Repeat("x", largeValue)); status != 204 {
+			s.t.Fatal(result{fmt.Sprintf("%s, %s returns %d %s", when, p.name, status, body), s.typed, s.log.String()})
+		}
+	}
+}
+
+// Each fault hits one random member, and then several. The cluster has three founders, or has grown from one.
+func TestToleratedFaults(t *testing.T) {
+	t.Parallel()
+	first := testenv.Seed(t)
+	for seed := first; seed < first+testenv.Pick[uint64](1, 12); seed++ {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			random := rand.New(rand.NewPCG(seed, 0))
+			script := strings.ReplaceAll([]string{startAll, grow()}[random.IntN(2)], "--port", "--snapshot-entries 30 --port")
+			story(t, script, func(s *shell) {
+				for _, i := range random.Perm(2 * len(toleratedFaults)) {
+					members := s.running()
+					random.Shuffle(len(members), func(a, b int) { members[a], members[b] = members[b], members[a] })
+					victims := members[:1+i%2*(1+random.IntN(2))]
+					s.inject(toleratedFaults[i/2], victims, 100*time.Millisecond<<random.IntN(10), func() {})
+				}
+				if wrong := s.judge(); wrong != "" {
+					t.Error(result{wrong, s.typed, s.log.String()})
+				}
+			})
+		})
+	}
+}
+
+// A member whose disk stays full for hours does not need more and more memory. It still returns its status, and stale reads.
+// The test measures the memory of the process, so it does not run in parallel with other tests.
+func TestDiskIsFullForHours(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	inUse := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc >> 20)
+	}
+	story(t, startAll+put, func(s *shell) {
+		s.inject(fullDisk, s.running()[2:], time.Minute, func() {
+			before := inUse()
+			time.Sleep(testenv.Pick(20*time.Minute, 2*time.Hour))
+			if after := inUse(); after > before+8 {
+				t.Errorf("the memory in use has grown from %d MiB to %d MiB", before, after)
+			}
+			next := 3 - slices.Index([]string{"", "1", "2"}, s.reads("-/leader", "12380")[0])
+			s.run("curl http://127.0.0.1:12380/-/leader -XPUT -d " + strconv.Itoa(next))
+			time.Sleep(time.Second)
+			got := slices.Concat(s.reads("k?stale", "32380"), s.reads("-/leader", "32380"))
+			if want := []string{"v", strconv.Itoa(next)}; !slices.Equal(got, want) {
+				t.Errorf("the member returns %q as the value and the leader, want %q", got, want)
+			}
+		})
+	})
+}
