@@ -319,7 +319,7 @@ func (s *shell) latest() (list []*process) {
 // stopped returns the nodes that have stopped by themselves, except for nodes that the cluster has removed.
 func (s *shell) stopped() (list []*process) {
 	for _, p := range s.latest() {
-		if p.hasEnded() && !p.stopped && !strings.Contains(fmt.Sprint(p.err), member.ErrRemoved.Error()) {
+		if p.hasEnded() && !p.stopped && !errors.Is(p.err, member.ErrRemoved) {
 			list = append(list, p)
 		}
 	}

@@ -11,6 +11,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"example.com/raftexample/internal/member"
 	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testkit/machine"
 )
@@ -104,7 +106,8 @@ func (s *shell) judge() string {
 		return s.stale
 	}
 	for _, p := range s.bare {
-		if (p.stopped || !p.hasEnded()) && !strings.Contains(p.output.String(), "empty") {
+		hasRun := !p.hasEnded() || p.stopped && !errors.Is(p.err, member.ErrLostData)
+		if hasRun && !strings.Contains(p.output.String(), "empty") {
 			return fmt.Sprintf("a member has started without its earlier data, but its log does not mention this: %s used %s", p.name, p.o.DataDir)
 		}
 	}

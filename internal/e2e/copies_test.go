@@ -90,7 +90,7 @@ func TestCopiesOfDifferentMoments(t *testing.T) {
 			if status := newest.Exit(); status != 1 {
 				t.Errorf("exit status %d", status)
 			}
-			for _, advice := range []string{"--force-new-cluster", "/-/members/3"} {
+			for _, advice := range []string{"choose whether to keep", twoClusters} {
 				if !strings.Contains(newest.Output(), advice) {
 					t.Errorf("the output does not mention %s:\n%s", advice, newest.Output())
 				}
@@ -195,7 +195,7 @@ func TestNewestCopyGetsNewMembers(t *testing.T) {
 	c.Promote(2, c.Invite(2))
 	old := c.Nodes[0]
 	old.Start()
-	if status := old.Exit(); status != 1 || !strings.Contains(old.Output(), "to continue the old cluster") {
+	if status := old.Exit(); status != 1 || !strings.Contains(old.Output(), "choose which of the two clusters") {
 		t.Errorf("the old member has exit status %d, and printed\n%s", status, old.Output())
 	}
 	restored.Kill()
@@ -218,7 +218,7 @@ func TestOneWasTriedAlone(t *testing.T) {
 	c.Nodes[2].Start()
 	testkit.Put(t, c.URL(1, "/k"), "together")
 	first.Start()
-	if status := first.Exit(); status != 1 || !strings.Contains(first.Output(), "move the directory away") {
+	if status := first.Exit(); status != 1 || !strings.Contains(first.Output(), twoClusters) {
 		t.Errorf("exit status %d, and the output\n%s", status, first.Output())
 	}
 	if err := os.Rename(first.Dir, first.Dir+"-away"); err != nil {

@@ -19,6 +19,12 @@ import (
 	"example.com/raftexample/internal/testkit"
 )
 
+// The sections that errors name.
+const (
+	lostData    = "docs/recovery.md#lost-or-damaged-data"
+	twoClusters = "docs/recovery.md#two-clusters"
+)
+
 // refusesToStart starts a node, which must exit with status 1. Its last line must contain all the texts.
 func refusesToStart(t *testing.T, what string, n *Node, flags []string, says ...string) {
 	t.Helper()
@@ -65,17 +71,17 @@ func TestDamagedFiles(t *testing.T) {
 	gone := func(string) string { return "gone" }
 
 	log, snapshot, identity := only("wal/*.wal"), only("snap/*.snap"), only("member.json")
-	const recipe = "add it again with a new ID"
+	const recipe = lostData
 	for _, tt := range []struct {
 		what, file string
 		damage     func(string) string
 		says       []string
 	}{
-		{"a bit in the log", log, flip(200), []string{log, "damaged at offset", "backup", recipe}},
+		{"a bit in the log", log, flip(200), []string{log, "damaged at offset", recipe}},
 		{"a bit in the log's first bytes", log, flip(3), []string{log, "damaged at offset 0", recipe}},
 		{"the log is empty", log, func(string) string { return "" }, []string{log, "damaged at offset 0", recipe}},
 		{"the log is missing", log, gone, []string{"log", "is empty", recipe}},
-		{"a bit in the snapshot's state", snapshot, flip(100), []string{snapshot, "damaged at offset", "backup", recipe}},
+		{"a bit in the snapshot's state", snapshot, flip(100), []string{snapshot, "damaged at offset", recipe}},
 		{"a bit in the snapshot's head", snapshot, flip(9), []string{snapshot, "damaged at offset 0", recipe}},
 		{"half of the snapshot", snapshot, func(s string) string { return s[:len(s)/2] }, []string{snapshot, "damaged at offset", recipe}},
 		{"the snapshot is missing", snapshot, gone, []string{snapshot, "data is missing", recipe}},
@@ -148,7 +154,7 @@ func TestForeignDataDirs(t *testing.T) {
 	third := c.Nodes[2]
 	third.Stop()
 	fails("another member's", "belongs to member 3", "--id 1 --cluster "+mine+" --port "+ports[1]+" --data-dir "+third.Dir)
-	refusesToStart(t, "wiped", third, []string{"--data-dir", filepath.Join(dir, "empty")}, "if the data is lost")
+	refusesToStart(t, "wiped", third, []string{"--data-dir", filepath.Join(dir, "empty")}, lostData)
 	third.Start()
 
 	// A fourth member must be added first, must start with --join, and must keep its data.
@@ -172,7 +178,7 @@ func TestForeignDataDirs(t *testing.T) {
 	lead := c.Leader()
 	c.Nodes[lead].Pause()
 	time.AfterFunc(500*time.Millisecond, c.Nodes[lead].Resume)
-	fails("wiped after it had joined", "if the data is lost", fourth+all+" --join --data-dir "+filepath.Join(dir, "empty4"))
+	fails("wiped after it had joined", lostData, fourth+all+" --join --data-dir "+filepath.Join(dir, "empty4"))
 }
 
 // If the other members are down when a member starts without its data, it cannot notice the loss. It exits as soon as
@@ -191,7 +197,7 @@ func TestWipedWhileTheOthersAreDown(t *testing.T) {
 	testkit.WaitFor(t, "the wiped member to respond", func() bool { return testkit.Do("GET", c.URL(2, "/-/status"), "").Status == 200 })
 	c.Nodes[0].Start()
 	c.Nodes[1].Start()
-	if status := wiped.Exit(); status != 1 || !strings.Contains(wiped.Output(), "add it again with a new ID") {
+	if status := wiped.Exit(); status != 1 || !strings.Contains(wiped.Output(), lostData) {
 		t.Errorf("the wiped member has exit status %d, and did not print the remedy", status)
 	}
 	if got := testkit.Get(t, c.URL(0, "/a")); got != "x" {
@@ -213,7 +219,7 @@ func TestWipedWithoutAMajority(t *testing.T) {
 	if err := os.RemoveAll(wiped.Dir); err != nil {
 		t.Fatal(err)
 	}
-	refusesToStart(t, "wiped", wiped, nil, "if the data is lost", "first use --force-new-cluster on the member with the newest log")
+	refusesToStart(t, "wiped", wiped, nil, lostData)
 	left.Kill()
 	left.Start("--force-new-cluster", "--cluster", "2="+left.Peer)
 	added := c.Invite(1)

@@ -80,7 +80,7 @@ func TestFollowerDetectsAWipedFollower(t *testing.T) {
 	c.Nodes[1].Start()
 	statusOf(t, c, 1)
 	c.Nodes[0].Start()
-	if status := c.Nodes[0].Exit(); status != 1 || !strings.Contains(c.Nodes[0].Output(), "add it again with a new ID") {
+	if status := c.Nodes[0].Exit(); status != 1 || !strings.Contains(c.Nodes[0].Output(), lostData) {
 		t.Errorf("the wiped follower has exit status %d, and printed\n%s", status, c.Nodes[0].Output())
 	}
 	c.Nodes[2].Start()
@@ -109,7 +109,7 @@ func TestAllMembersMove(t *testing.T) {
 		}
 		for _, n := range c.Nodes {
 			n.Start()
-			if status := n.Exit(); status != 1 || !strings.Contains(n.Output(), "start each with --new-addresses") {
+			if status := n.Exit(); status != 1 || !strings.Contains(n.Output(), "docs/recovery.md#other-addresses") {
 				t.Errorf("node %d has exit status %d, and printed\n%s", n.ID, status, n.Output())
 			}
 		}
@@ -241,7 +241,7 @@ func forgetMember(t *testing.T, early bool) {
 	if !early {
 		c.Nodes[2].Start()
 	}
-	if status := c.Nodes[2].Exit(); status != 1 || !strings.Contains(c.Nodes[2].Output(), "move the directory away") {
+	if status := c.Nodes[2].Exit(); status != 1 || !strings.Contains(c.Nodes[2].Output(), twoClusters) {
 		t.Errorf("the forgotten member has exit status %d, and printed\n%s", status, c.Nodes[2].Output())
 	}
 	for i := range 2 {

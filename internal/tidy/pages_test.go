@@ -54,3 +54,31 @@ func TestMapOfRaft(t *testing.T) {
 		}
 	}
 }
+
+// Every section of docs/recovery.md that an error names exists.
+func TestSectionsOfErrors(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	page, err := os.ReadFile("../../docs/recovery.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sections := map[string]bool{}
+	for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)`).FindAllStringSubmatch(string(page), -1) {
+		sections[strings.ReplaceAll(strings.ToLower(heading[1]), " ", "-")] = true
+	}
+	named := 0
+	for _, s := range sources(t) {
+		text, err := os.ReadFile("../../" + s.path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range regexp.MustCompile(`(?:Problem = "|recovery\.md#)([a-z-]+)`).FindAllStringSubmatch(string(text), -1) {
+			if named++; !sections[name[1]] {
+				t.Errorf("%s names the section %s, which does not exist", s.path, name[1])
+			}
+		}
+	}
+	if named < 10 {
+		t.Errorf("found only %d names of sections", named)
+	}
+}
