@@ -306,6 +306,7 @@ var mistakes = []mistake{
 		habit: habit{"delete the data directory of a running node", func(o *operator) {
 			for _, m := range o.members {
 				o.typef("rm -r %s", m.dir)
+				m.flags = "" // because there is no cluster left to join
 			}
 			o.typef("sleep 10")
 			o.write(o.any())

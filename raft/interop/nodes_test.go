@@ -176,3 +176,26 @@ func TestNodeIgnoresAProposalOfNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeDropsOldResponses(t *testing.T) {
+	const heartbeats = 10_000
+	for name, side := range map[string]struct {
+		start    func() loop
+		keepsAll bool
+	}{"etcd": {theirLoop, true}, "ours": {ourLoop, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := side.start()
+			defer n.stop()
+			heartbeat := pb.Message{Type: pb.MsgHeartbeat, From: 2, To: 1, Term: 2}
+			must(n.step(heartbeat))
+			n.ready()
+			for range heartbeats {
+				must(n.step(heartbeat))
+			}
+			n.advance()
+			if sent := len(n.ready()); sent == 0 || (sent == heartbeats) != side.keepsAll {
+				t.Errorf("%s sent %d responses to %d heartbeats", name, sent, heartbeats)
+			}
+		})
+	}
+}
