@@ -231,7 +231,7 @@ func (c *comingBack) diskIsLost() {
 	testkit.WaitFor(c.t, "the wiped member to be rejected", func() bool { return !wiped.Running() || c.writers.written() > 0 })
 	if wiped.Running() {
 		c.t.Errorf("the other members have accepted the wiped member %d as a new member", wiped.ID)
-	} else if !strings.Contains(wiped.Output(), "add it again with a new ID") {
+	} else if !strings.Contains(wiped.Output(), lostData) {
 		c.t.Errorf("the wiped member %d has exited with\n%s", wiped.ID, wiped.Output())
 	}
 	c.back(gone...)
