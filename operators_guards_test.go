@@ -3,29 +3,58 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"example.com/raftexample/internal/member"
 )
 
 // A cluster has grown from one member, whose --cluster still lists only itself. One day, the disk of this member is not mounted. It
-// must not continue as a second cluster.
+// must not continue as a second cluster, even if the others cannot elect a leader without it.
 func TestFirstMemberStartsWithoutItsDisk(t *testing.T) {
 	t.Parallel()
-	for id, script := range map[string]string{"1": grow() + put, "2": forcedThree()} {
-		story(t, script+strings.ReplaceAll(`
-			kill $nID; wait $nID
-			mv raftexample-ID disk
-			raftexample --id ID --cluster ID=http://127.0.0.1:ID2379 --port ID2380 & nID=$!
-			sleep 30`, "ID", id), func(s *shell) {
-			if status, _ := s.request("PUT", "http://127.0.0.1:"+id+"2380/other", "1"); status != 0 {
-				t.Errorf("member %s returns %d for a write, and %q for an earlier key", id, status, s.reads("k", id+"2380"))
-			}
+	for _, tt := range []struct{ name, id, script string }{
+		{"the others have a leader", "1", grow()},
+		{"another member is down", "1", grow() + "\nkill $n3; wait $n3"},
+		{"after --force-new-cluster", "2", forcedThree()},
+		{"after --force-new-cluster, and another member is down", "2", forcedThree() + "\nkill $n4; wait $n4"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			story(t, tt.script+strings.ReplaceAll(`
+				kill $nID; wait $nID
+				sleep 20
+				mv raftexample-ID disk
+				raftexample --id ID --cluster ID=http://127.0.0.1:ID2379 --port ID2380 & nID=$!
+				sleep 5`, "ID", tt.id), func(s *shell) {
+				if stopped := s.stopped(); len(stopped) != 1 || stopped[0].name != "n"+tt.id || !errors.Is(stopped[0].err, member.ErrLostData) {
+					t.Errorf("%d members have stopped, want only member %s:\n%s", len(stopped), tt.id, s.log)
+				}
+			})
 		})
 	}
+}
+
+// Member 1 keeps its address, starts first, and becomes the leader, so it does not record the new URLs of the others. Later, the
+// flag is removed, and the power fails. All members continue.
+func TestPowerFailsAfterAMoveWithOneOldAddress(t *testing.T) {
+	t.Parallel()
+	start := func(id, flag, pause string) string {
+		return strings.ReplaceAll(`
+			raftexample --id ID --cluster http://127.0.0.1:12379,http://127.0.0.1:23379,http://127.0.0.1:33379 --port ID2380 `+flag+` & nID=$!
+			sleep `+pause, "ID", id)
+	}
+	const flag = "--new-addresses"
+	story(t, startAll+`curl http://127.0.0.1:12380/-/leader -XPUT -d 1
+		kill $n3; wait $n3`+put+`
+		kill -9 $n2; wait $n2
+		kill -9 $n1; wait $n1`+start("1", flag, "0.5")+start("3", flag, "5")+start("2", flag, "20")+
+		strings.ReplaceAll(stopAll, "kill", "kill -9")+start("3", "", "0.5")+start("2", "", "5")+start("1", "", "20"),
+		allReturn(t, "v", "12380", "22380", "32380"))
 }
 
 // Member 3 follows a move, with a typo in the URL of member 2. The typo does not replace the correct URL when member 3 leads.
