@@ -1,0 +1,43 @@
+// Copy this test together with main.go. It depends only on the type state.
+
+package main
+
+import (
+	"encoding"
+	"encoding/json"
+	"reflect"
+	"testing"
+)
+
+// A snapshot is the state as JSON. If JSON omits a field, everything works until a node restores a snapshot. The field is then
+// empty on that node, but not on the others.
+func TestEveryFieldOfStateSurvivesSnapshot(t *testing.T) {
+	checkJSON(t, "state", reflect.TypeFor[state](), map[reflect.Type]bool{})
+}
+
+// checkJSON reports the parts of a type that JSON does not restore.
+func checkJSON(t *testing.T, name string, typ reflect.Type, seen map[reflect.Type]bool) {
+	encodesItself := typ.Implements(reflect.TypeFor[json.Marshaler]()) || typ.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	if seen[typ] || encodesItself && typ.Kind() != reflect.Interface { // time.Time, for example, encodes itself
+		return
+	}
+	seen[typ] = true
+	switch typ.Kind() {
+	case reflect.Array, reflect.Map, reflect.Pointer, reflect.Slice:
+		checkJSON(t, name, typ.Elem(), seen)
+	case reflect.Struct:
+		for field := range typ.Fields() {
+			isEmbeddedStruct := field.Anonymous && field.Type.Kind() == reflect.Struct
+			if !field.IsExported() && !isEmbeddedStruct || field.Tag.Get("json") == "-" {
+				t.Errorf(`a snapshot loses %s.%s: begin its name with a capital letter, and do not tag it with json:"-"; `+
+					"if it is not replicated, move it to the type node", name, field.Name)
+				continue
+			}
+			checkJSON(t, name+"."+field.Name, field.Type, seen)
+		}
+		return
+	}
+	if _, err := json.Marshal(reflect.Zero(typ).Interface()); err != nil || typ.Kind() == reflect.Interface {
+		t.Errorf("a snapshot cannot restore %s, because JSON does not keep the type %v: use another type", name, typ)
+	}
+}
