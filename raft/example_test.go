@@ -19,7 +19,7 @@ var quiet = &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)}
 func config(id uint64, storage raft.Storage) *raft.Config {
 	return &raft.Config{
 		ID: id, ElectionTick: 10, HeartbeatTick: 1, Storage: storage,
-		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 256, Logger: quiet,
+		PreVote: true, CheckQuorum: true, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 256, Logger: quiet,
 	}
 }
 

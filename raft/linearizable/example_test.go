@@ -18,7 +18,7 @@ func Example() {
 	disk := raft.NewMemoryStorage()
 	node := raft.StartNode(&raft.Config{
 		ID: 1, Storage: disk, ElectionTick: 10, HeartbeatTick: 1, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 256,
-		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+		PreVote: true, CheckQuorum: true, Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	}, []raft.Peer{{ID: 1}})
 	defer node.Stop()
 	clients := linearizable.New[int](linearizable.Config{Node: node})
@@ -44,7 +44,7 @@ func Example() {
 	// 42 <nil>
 }
 
-// serve is the loop that handles the node's Readys; see raft.Ready.
+// serve is the loop that handles the node's Readys. It leaves out messages and snapshots; see raft.Ready.
 func serve(node raft.Node, disk *raft.MemoryStorage, clients *linearizable.Clients[int], add func(pb.Entry) (int, error)) {
 	ticks := time.Tick(time.Millisecond)
 	for {
