@@ -44,7 +44,7 @@ func (n *node) run() {
 				readyc = n.readyc
 			}
 		}
-		if lead != r.lead {
+		if lead != r.lead || proposals == nil && r.self != nil {
 			lead = r.lead
 			proposals = nil
 			if lead != None {
@@ -66,7 +66,7 @@ func (n *node) run() {
 			wasMember := r.self != nil
 			cs := r.applyConfChange(cc)
 			if wasMember && r.self == nil {
-				proposals = nil // until the leader changes, because they would be dropped
+				proposals = nil // until the leader changes or this node is added again, because they would be dropped
 			}
 			n.confstatec <- cs
 		case <-n.tickc:

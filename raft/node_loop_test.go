@@ -314,7 +314,7 @@ func TestProposeWithoutALeader(t *testing.T) {
 }
 
 // A membership change may be applied before Advance. A node that was removed does not accept
-// proposals until the leader changes.
+// proposals until the leader changes, unless it is added again.
 func TestProposalsOfARemovedNodeWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := storageWith(1, 2)
@@ -344,6 +344,32 @@ func TestProposalsOfARemovedNodeWait(t *testing.T) {
 			t.Errorf("with another leader: %v", err)
 		}
 	})
+}
+
+// A node that was removed accepts proposals as soon as it is a member again, although the leader is the same.
+func TestNodeThatIsAddedAgainAcceptsProposals(t *testing.T) {
+	for name, add := range map[string]func(*testing.T, Node){
+		"by a membership change": func(_ *testing.T, n Node) { n.ApplyConfChange(pb.ConfChange{Type: pb.ConfChangeAddNode, NodeID: 1}) },
+		"by a snapshot": func(t *testing.T, n Node) {
+			meta := pb.SnapshotMetadata{Index: 9, Term: 1, ConfState: pb.ConfState{Voters: []uint64{1, 2}}}
+			mustStepNode(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: &pb.Snapshot{Metadata: meta}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := RestartNode(testConfig(1, storageWith(1, 2)))
+				defer n.Stop()
+				mustStepNode(t, n, pb.Message{Type: pb.MsgHeartbeat, From: 2, To: 1, Term: 1})
+				n.ApplyConfChange(pb.ConfChange{Type: pb.ConfChangeRemoveNode, NodeID: 1})
+				add(t, n)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if err := n.Propose(ctx, []byte("x")); err != nil {
+					t.Errorf("Propose returns %v, want nil", err)
+				}
+			})
+		})
+	}
 }
 
 // A node that is not a member yet keeps forwarding proposals when another member is added.

@@ -22,6 +22,7 @@ type loop struct {
 	campaign func() error
 	propose  func(data string) error
 	remove   func() error // member 3
+	apply    func(pb.ConfChange)
 	step     func(pb.Message) error
 	ready    func() []pb.Message // gets a Ready, stores its data, and returns its messages
 	advance  func()
@@ -48,6 +49,7 @@ func ourLoop() loop {
 		campaign: func() error { return n.Campaign(ctx) },
 		propose:  func(data string) error { return n.Propose(ctx, []byte(data)) },
 		remove:   func() error { return n.ProposeConfChange(ctx, pb.ConfChange{Type: pb.ConfChangeRemoveNode, NodeID: 3}) },
+		apply:    func(cc pb.ConfChange) { n.ApplyConfChange(cc) },
 		step:     func(m pb.Message) error { return n.Step(ctx, m) },
 		ready: func() []pb.Message {
 			rd := <-n.Ready()
@@ -69,7 +71,8 @@ func theirLoop() loop {
 		remove: func() error {
 			return n.ProposeConfChange(ctx, theirpb.ConfChange{Type: theirpb.ConfChangeRemoveNode, NodeID: 3})
 		},
-		step: func(m pb.Message) error { return n.Step(ctx, convert[theirpb.Message](m)) },
+		apply: func(cc pb.ConfChange) { n.ApplyConfChange(convert[theirpb.ConfChange](cc)) },
+		step:  func(m pb.Message) error { return n.Step(ctx, convert[theirpb.Message](m)) },
 		ready: func() []pb.Message {
 			rd := <-n.Ready()
 			must(errors.Join(s.Append(rd.Entries), s.SetHardState(rd.HardState)))
@@ -151,6 +154,29 @@ func TestNodeReportsDroppedChanges(t *testing.T) {
 			must(n.step(pb.Message{Type: pb.MsgHeartbeat, From: 2, To: 1, Term: 1}))
 			if err := n.remove(); !errors.Is(err, side.want) {
 				t.Errorf("%s returned %v, want %v", name, err, side.want)
+			}
+		})
+	}
+}
+
+// A follower is removed and added again, and then receives a proposal. It does not forward proposals, so it drops the proposal as
+// soon as it handles it.
+func TestNodeHandlesProposalsWhenAddedAgain(t *testing.T) {
+	for name, side := range map[string]struct {
+		start   func() loop
+		handles bool
+	}{"etcd": {theirLoop, false}, "ours": {ourLoop, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := side.start()
+			defer n.stop()
+			must(n.step(pb.Message{Type: pb.MsgHeartbeat, From: 2, To: 1, Term: 1}))
+			n.apply(pb.ConfChange{Type: pb.ConfChangeRemoveNode, NodeID: 1})
+			n.apply(pb.ConfChange{Type: pb.ConfChangeAddNode, NodeID: 1})
+			returned := make(chan error, 1)
+			go func() { returned <- n.propose("x") }()
+			synctest.Wait()
+			if handled := len(returned) == 1; handled != side.handles {
+				t.Errorf("%s has handled the proposal: %t, want %t", name, handled, side.handles)
 			}
 		})
 	}
