@@ -32,10 +32,16 @@ var buildingExample sync.Mutex
 
 const loopback = "http://127.0.0.1:"
 
-// newExample builds the program in docs/name, and returns a cluster whose nodes are not running yet.
+// newExample is newQuickExample for a test that the quick run skips.
 func newExample(t *testing.T, name string, size int, flags ...string) *example {
 	t.Helper()
 	testenv.SkipIfQuick(t)
+	return newQuickExample(t, name, size, flags...)
+}
+
+// newQuickExample builds the program in docs/name, and returns a cluster whose nodes are not running yet.
+func newQuickExample(t *testing.T, name string, size int, flags ...string) *example {
+	t.Helper()
 	t.Parallel()
 	e := &example{t: t, program: filepath.Join(programDir, name), dir: t.TempDir(), flags: flags, nodes: make([]*Process, size)}
 	for range size {
