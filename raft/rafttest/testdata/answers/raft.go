@@ -294,6 +294,16 @@ func (r *raft) maybeCommit_everything() bool {
 	return true
 }
 
+// Node 1 must commit x without waiting for y
+func (r *raft) maybeCommit_onlyLast() bool {
+	index := r.trk.Committed()
+	if index <= r.log.committed || index != r.log.lastIndex() {
+		return false
+	}
+	r.log.commitTo(index)
+	return true
+}
+
 // Nothing is committed
 func (r *raft) maybeCommit_never() bool { return false }
 
