@@ -74,7 +74,11 @@ func (f *filter) reload() {
 	case err != nil && (f.lastErr == nil || err.Error() != f.lastErr.Error()):
 		f.log.Warn(fmt.Sprintf("could not read the file %s, so there is no network partition", f.path), "node", f.id, "err", err)
 	case changed && len(side) > 0:
-		f.log.Warn(fmt.Sprintf("a network partition separates %v from the other nodes; to heal it, delete the file %s", side, f.path), "node", f.id)
+		senders := "the nodes with the IDs"
+		if slices.Contains(side, f.id) {
+			senders = "all nodes except"
+		}
+		f.log.Warn(fmt.Sprintf("drops Raft messages from %s %v, to simulate a network partition; to heal it, delete the file %s", senders, side, f.path), "node", f.id)
 	case changed:
 		f.log.Info(fmt.Sprintf("the network partition has ended, because the file %s is missing or empty", f.path), "node", f.id)
 	}

@@ -43,13 +43,14 @@ func TestFileDecidesWhichMessagesArrive(t *testing.T) {
 		senders       []uint64
 		log           string
 	}{
-		{"this node alone", "1\n", nil, "separates [1] from"},
-		{"another node", "3", []uint64{2, 4}, "separates [3] from"},
-		{"spaces and commas", " 1 2,\t4,", []uint64{2, 4}, "separates [1 2 4] from"},
-		{"CRLF", "1 \r\n3\r\n", []uint64{3}, "separates [1 3] from"},
-		{"byte order mark", "\ufeff1,3", []uint64{3}, "separates [1 3] from"},
-		{"UTF-16", "\xff\xfe1\x00\r\x00\n\x003\x00", []uint64{3}, "separates [1 3] from"},
-		{"1 KiB", "1" + strings.Repeat(" ", 1023), nil, "separates [1] from"},
+		{"this node alone", "1\n", nil, "from all nodes except [1]"},
+		{"another node", "3", []uint64{2, 4}, "from the nodes with the IDs [3]"},
+		{"a port instead of an ID", "12380", all, "from the nodes with the IDs [12380]"},
+		{"spaces and commas", " 1 2,\t4,", []uint64{2, 4}, "from all nodes except [1 2 4]"},
+		{"CRLF", "1 \r\n3\r\n", []uint64{3}, "from all nodes except [1 3]"},
+		{"byte order mark", "\ufeff1,3", []uint64{3}, "from all nodes except [1 3]"},
+		{"UTF-16", "\xff\xfe1\x00\r\x00\n\x003\x00", []uint64{3}, "from all nodes except [1 3]"},
+		{"1 KiB", "1" + strings.Repeat(" ", 1023), nil, "from all nodes except [1]"},
 		{"empty", "", all, ""},
 		{"empty line", "\n", all, ""},
 		{"word", "1 two", all, `two\" is not a member ID`},
@@ -92,7 +93,7 @@ func TestFileDecidesWhichMessagesArrive(t *testing.T) {
 				if err := os.Remove(path); err != nil {
 					t.Fatal(err)
 				}
-				if slices.Equal(c.senders, all) {
+				if !strings.HasPrefix(c.log, "from ") { // the file had no valid IDs
 					check(all, "")
 				} else {
 					check(all, "partition has ended")
