@@ -147,7 +147,7 @@ func (w *narrator) describeReads(d work) {
 		missing := slices.DeleteFunc(slices.Clone(w.committed[:w.reads[state[2]]]), func(e pb.Entry) bool { return e.Index <= index || !hasText([]pb.Entry{e}) })
 		switch {
 		case len(missing) > 0:
-			w.reportViolation("read.go", "startRead", "Node %d answers the read without %s, which was committed before the read began. This is a stale read!", d.id, names(missing))
+			w.reportViolation("read.go", "startRead", "Node %d answers the read without %s, which %s committed before the read began. This is a stale read!", d.id, names(missing), agree(missing, "was", "were"))
 		case slices.ContainsFunc(d.received, func(m pb.Message) bool { return m.Type == pb.MsgReadIndexResp }):
 			w.add("read.go", "handleReadIndexResp", "Node %d may answer the read as soon as it has applied entry %d.", d.id, index)
 		case slices.ContainsFunc(d.received, func(m pb.Message) bool { return m.Type == pb.MsgHeartbeatResp }):
@@ -246,15 +246,15 @@ func (w *narrator) describeLog(id uint64, before, now node, printed string) {
 	case strings.Contains(printed, "has stored it"):
 		w.add("async.go", "handleStorageAppendResp", "The disk of node %d has stored %s.", id, names(added))
 	case isLeader:
-		w.add("propose.go", "appendEntries", "Node %d, the leader, appends %s to its log, and sends it to the followers.", id, names(added))
+		w.add("propose.go", "appendEntries", "Node %d, the leader, appends %s to its log, and sends %s to the followers.", id, names(added), agree(added, "it", "them"))
 	case now.role != raft.StateFollower:
 	case len(gone) == 0:
-		w.add("follower.go", "handleAppend", "Node %d stores %s, and acknowledges it to the leader.", id, names(added))
+		w.add("follower.go", "handleAppend", "Node %d stores %s, and acknowledges %s to the leader.", id, names(added), agree(added, "it", "them"))
 	default:
 		if lost := intersection(gone, w.committed); len(lost) > 0 {
-			w.reportViolation("unstable.go", "truncateAndAppend", "Node %d deletes %s, although a client was told that it is committed!", id, names(lost))
+			w.reportViolation("unstable.go", "truncateAndAppend", "Node %d deletes %s, although a client was told that %s committed!", id, names(lost), agree(lost, "it is", "they are"))
 		} else {
-			w.add("unstable.go", "truncateAndAppend", "Node %d deletes %s, which was never committed, and stores the leader's entries instead: %s.", id, names(gone), names(added))
+			w.add("unstable.go", "truncateAndAppend", "Node %d deletes %s, which %s never committed, and stores the leader's entries instead: %s.", id, names(gone), agree(gone, "was", "were"), names(added))
 		}
 	}
 }
@@ -293,7 +293,7 @@ func (w *narrator) describeCommit(id uint64, before, now node) {
 	case wasLeader:
 		w.add(file, function, "A majority has stored %s, so it is committed.%s", names(last), told)
 	case hasText(entries):
-		w.add(file, function, "Node %d learns that %s is committed, and applies it.", id, names(entries))
+		w.add(file, function, "Node %d learns that %s %s.", id, names(entries), agree(entries, "is committed, and applies it", "are committed, and applies them"))
 	}
 }
 
@@ -376,4 +376,12 @@ func names(entries []pb.Entry) string {
 		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
 	}
 	return strings.Join(names, "")
+}
+
+// agree returns the words that agree with the number of entries.
+func agree(entries []pb.Entry, singular, plural string) string {
+	if len(entries) > 1 {
+		return plural
+	}
+	return singular
 }
