@@ -23,6 +23,23 @@ func TestUnknownOutcomeIsNotRetried(t *testing.T) {
 	}
 }
 
+// The parts of a node learn of a new leader one after another, so an attempt can still fail just after awaitLeader has returned.
+func TestRetryPausesAfterLeaderIsKnown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := newCluster(t, raft.Status{BasicStatus: raft.BasicStatus{SoftState: raft.SoftState{Lead: 2}}})
+		began := time.Now()
+		err := c.Retry(t.Context(), func() error {
+			if time.Since(began) < 50*time.Millisecond {
+				return linearizable.ErrNoLeader
+			}
+			return nil
+		})
+		if err != nil {
+			t.Errorf("Retry returns %v after %v, want nil", err, time.Since(began))
+		}
+	})
+}
+
 // During a short leader change, requests wait for the next leader. If there is no leader for a long time,
 // only the first requests wait.
 func TestRequestsWaitForNextLeader(t *testing.T) {
