@@ -1,11 +1,14 @@
 package web
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
+
+	"example.com/raftexample/raft/linearizable"
 )
 
 // reservedPaths lists the paths below /-/. Other programs serve similar paths elsewhere, so clients may
@@ -15,27 +18,29 @@ var reservedPaths = []string{"cluster", "events", "healthy", "leader", "log", "m
 // withHint extends an error with the command or URL that the client probably needs. Some invalid requests
 // would be valid for other programs, such as etcd's raftexample.
 func withHint(req *http.Request, err error) error {
-	if advice := hint(req, StatusOf(err)); advice != "" {
+	if advice := hint(req, err); advice != "" {
 		return Errorf(StatusOf(err), "%v; %s", err, advice)
 	}
 	return err
 }
 
-func hint(req *http.Request, status int) string {
-	at, path := "http://"+req.Host, req.URL.EscapedPath()
-	id, err := strconv.ParseInt(strings.TrimPrefix(path, "/"), 10, 64)
-	isID := err == nil && id > 0
+func hint(req *http.Request, err error) string {
+	at, path, status := "http://"+req.Host, req.URL.EscapedPath(), StatusOf(err)
+	id, errID := strconv.ParseInt(strings.TrimPrefix(path, "/"), 10, 64)
+	isID := errID == nil && id > 0
 	switch {
+	case errors.Is(err, linearizable.ErrNotConfirmed):
+		return unconfirmedHint(req)
 	case status != http.StatusNotFound && status != http.StatusMethodNotAllowed:
 		return ""
 	case strings.HasPrefix(path+"/", "/raft/"):
 		return "this is the port for clients, but peers use the port in --cluster"
 	case isID && !isRead(req): // in etcd's raftexample, POST /4 adds a member, and DELETE /4 removes it
-		return memberHint(at, strconv.FormatInt(id, 10))
+		return memberHint(req.Method, at, strconv.FormatInt(id, 10))
 	case status == http.StatusNotFound:
 		return notFoundHint(at, req.URL.Path)
 	case strings.HasPrefix(path, "/-/members"):
-		return memberHint(at, "ID")
+		return memberHint(req.Method, at, "ID")
 	case isReservedPath(req) || req.Method == http.MethodDelete:
 		return ""
 	case path == "/":
@@ -52,8 +57,20 @@ func escape(path string) string {
 	return strings.NewReplacer("%2F", "/", "+", "%20").Replace(url.QueryEscape(path))
 }
 
-func memberHint(at, id string) string {
+// unconfirmedHint also names the disk, because a read waits until this node has saved and applied the confirmed entries.
+func unconfirmedHint(req *http.Request) string {
+	advice := "this node may not reach a majority, or its disk may be slow or hang: retry, or ask another node"
+	if isRead(req) && !isReservedPath(req) {
+		advice += ", or add ?stale to read data that may be out of date"
+	}
+	return advice
+}
+
+func memberHint(method, at, id string) string {
 	member := at + "/-/members/" + id
+	if method == http.MethodDelete {
+		return fmt.Sprintf("to remove a member, run: curl %q -XDELETE", member)
+	}
 	return fmt.Sprintf("to add a member, run: curl %q -XPOST -d PEER-URL, start it with --join, and then make it a voter with: curl %q -XPOST; to remove it, run: curl %[2]q -XDELETE", member+"?learner", member)
 }
 
