@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	pb "example.com/raftexample/raft/raftpb"
 )
 
 // Each line begins with its level. Debug logs nothing until it is enabled. If file and line are
@@ -98,5 +100,19 @@ func TestSetLogger(t *testing.T) {
 	d, ok := getLogger().(*DefaultLogger)
 	if !ok || d.Writer() != stderr {
 		t.Errorf("after a reset, %v", getLogger())
+	}
+}
+
+// Only the Describe functions use hexadecimal IDs, as in etcd's library.
+func TestLogLinesHaveDecimalIDs(t *testing.T) {
+	var out strings.Builder
+	c := testConfig(10, storageWith(10, 16))
+	c.Logger = &DefaultLogger{Logger: log.New(&out, "", 0)}
+	n, err := NewRawNode(c)
+	if err == nil {
+		err = n.Step(pb.Message{Type: pb.MsgHeartbeat, From: 16, To: 10, Term: 1})
+	}
+	if want := "node 10 became follower of 16 in term 1"; err != nil || !strings.Contains(out.String(), want) {
+		t.Errorf("the node logs %q, %v, want %q", &out, err, want)
 	}
 }

@@ -48,7 +48,11 @@ func (r *raft) becomeFollower(term, lead uint64) {
 	r.reset(term)
 	r.role = StateFollower
 	r.lead = lead
-	r.logger.Infof("node %d became follower of %s in term %d", r.id, describeTarget(lead), r.Term)
+	leader := "None"
+	if lead != None {
+		leader = fmt.Sprint(lead)
+	}
+	r.logger.Infof("node %d became follower of %s in term %d", r.id, leader, r.Term)
 }
 
 // becomePreCandidate prepares a pre-vote. It keeps the term and the vote, so a node that loses
