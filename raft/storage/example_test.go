@@ -196,7 +196,7 @@ func (m *member) add(word string) (err error) {
 				m.node.Advance()
 			}
 		case written := <-m.store.SnapshotWritten():
-			err = errors.Join(m.store.Compact(written, m.node.Status(), nil), m.maybeSnapshot()) // nil: no peer is reachable
+			err = errors.Join(m.store.Compact(written, m.node.Status(), nil), m.maybeSnapshot()) // with peers, pass the transport's Reachable()
 		}
 	}
 	return err
@@ -233,6 +233,8 @@ func (m *member) apply(entry pb.Entry) error {
 		} else {
 			m.db.URLs[change.NodeID] = string(change.Context)
 		}
+	case entry.Type != pb.EntryNormal:
+		return fmt.Errorf("entry %d has type %v, which this program does not propose", entry.Index, entry.Type)
 	case len(entry.Data) > 0: // a new leader's first entry is empty
 		m.db.Words = append(m.db.Words, string(entry.Data))
 	}
