@@ -31,7 +31,7 @@ func TestEveryFieldOfItemSurvivesSnapshot(t *testing.T) {
 	got, _ := after.tree.Get("k")
 	if diff := cmp.Diff(want, got, allFields); diff != "" {
 		t.Errorf("a snapshot loses a field of Item, so a node that restores one would differ from the others: "+
-			"add the field to WriteTo and ReadState, as a new stateVersion, and keep reading the old version (-written +read):\n%s", diff)
+			"add the field to WriteTo and ReadState, with a new stateVersion that is written only if an item uses the field (-written +read):\n%s", diff)
 	}
 }
 
@@ -44,7 +44,7 @@ func TestEveryFieldOfCommandSurvivesLog(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got, allFields); diff != "" {
 		t.Errorf("the log loses a field of Command, so apply would not receive it: "+
-			"add the field to Encode and Decode, as a new commandVersion, and keep reading the old version (-written +read):\n%s", diff)
+			"add the field to Encode and Decode, with a new commandVersion that is written only if the field is set (-written +read):\n%s", diff)
 	}
 }
 
