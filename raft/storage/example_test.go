@@ -230,7 +230,7 @@ func (m *member) apply(entry pb.Entry) error {
 		m.conf = *m.node.ApplyConfChange(change)
 		if change.Type == pb.ConfChangeRemoveNode {
 			delete(m.db.URLs, change.NodeID)
-		} else {
+		} else if len(change.Context) > 0 { // a promoted learner keeps its URL
 			m.db.URLs[change.NodeID] = string(change.Context)
 		}
 	case entry.Type != pb.EntryNormal:
