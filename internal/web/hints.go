@@ -59,7 +59,7 @@ func escape(path string) string {
 
 // unconfirmedHint also names the disk, because a read waits until this node has saved and applied the confirmed entries.
 func unconfirmedHint(req *http.Request) string {
-	advice := "this node may not reach a majority, or its disk may be slow or hang: retry, or ask another node"
+	advice := "this node may be unable to reach a majority, or its disk may not respond: retry, or ask another node"
 	if isRead(req) && !isReservedPath(req) {
 		advice += ", or add ?stale to read data that may be out of date"
 	}
