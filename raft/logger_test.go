@@ -9,8 +9,6 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-
-	pb "example.com/raftexample/raft/raftpb"
 )
 
 // Each line begins with its level. Debug logs nothing until it is enabled. If file and line are
@@ -109,10 +107,11 @@ func TestLogLinesHaveDecimalIDs(t *testing.T) {
 	c := testConfig(10, storageWith(10, 16))
 	c.Logger = &DefaultLogger{Logger: log.New(&out, "", 0)}
 	n, err := NewRawNode(c)
-	if err == nil {
-		err = n.Step(pb.Message{Type: pb.MsgHeartbeat, From: 16, To: 10, Term: 1})
+	if err != nil {
+		t.Fatal(err)
 	}
-	if want := "node 10 became follower of 16 in term 1"; err != nil || !strings.Contains(out.String(), want) {
-		t.Errorf("the node logs %q, %v, want %q", &out, err, want)
+	n.raft.becomeFollower(1, 16) // not through Step, whose log lines depend on a reader's answers to the exercises
+	if want := "node 10 became follower of 16 in term 1"; !strings.Contains(out.String(), want) {
+		t.Errorf("the node logs %q, want %q", &out, want)
 	}
 }
