@@ -3,6 +3,8 @@
 package e2e
 
 import (
+	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -65,10 +67,7 @@ func TestFollowerDetectsAWipedFollower(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
 	c.MakeLeader(2)
-	testutil.WaitFor(t, "the followers to record each other's incarnation", func() bool {
-		met := func(i int) int { return len(statusOf(t, c, i).Incarnations.(map[string]any)) }
-		return met(0) == 3 && met(1) == 3
-	})
+	c.waitForIncarnations(0, 1, 2)
 	c.Nodes[1].Kill()
 	testutil.Put(t, c.URL(0, "/k"), "v")
 	c.Nodes[2].Kill()
@@ -96,6 +95,7 @@ func TestAllMembersMove(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		c := Start(t, nodes)
+		c.waitForIncarnations([]int{0, 1, 2}[:nodes]...)
 		testutil.Put(t, c.URL(0, "/k"), "v")
 		for _, n := range c.Nodes {
 			n.Stop()
@@ -162,6 +162,20 @@ func TestAllMembersMove(t *testing.T) {
 		if got := testutil.Get(t, c.URL(0, "/k")); got != "x" {
 			t.Errorf("the new cluster returns %q", got)
 		}
+	}
+}
+
+// waitForIncarnations waits until the nodes have recorded each other's incarnation. Two followers can be ready before that,
+// because they only poll each other once a second. Until then, they do not notice that the other has lost its data, and they
+// reject each other after a move.
+func (c *Cluster) waitForIncarnations(nodes ...int) {
+	c.t.Helper()
+	for _, i := range nodes {
+		testutil.WaitFor(c.t, fmt.Sprintf("node %d to record the other incarnations", i+1), func() bool {
+			var s struct{ Incarnations map[int]string }
+			err := json.Unmarshal([]byte(testutil.Get(c.t, c.URL(i, "/-/status"))), &s)
+			return err == nil && !slices.ContainsFunc(nodes, func(k int) bool { return s.Incarnations[k+1] == "" })
+		})
 	}
 }
 
