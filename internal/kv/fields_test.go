@@ -28,7 +28,7 @@ func TestEveryFieldOfItemSurvivesSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, _ := after.tree.Get("k")
+	got, _ := after.get("k")
 	if diff := cmp.Diff(want, got, allFields); diff != "" {
 		t.Errorf("a snapshot loses a field of Item, so a node that restores one would differ from the others: "+
 			"add the field to WriteTo and ReadState, with a new stateVersion that is written only if an item uses the field (-written +read):\n%s", diff)

@@ -36,7 +36,7 @@ func (m *Items) List(q Query) (Page, error) {
 	if m.restoring {
 		return page, ErrRestoring
 	}
-	m.state.tree.Ascend(max(q.Prefix, q.After), func(key string, item Item) bool {
+	m.state.ascend(max(q.Prefix, q.After), func(key string, item Item) bool {
 		switch {
 		case q.HasAfter && key == q.After:
 			return true
