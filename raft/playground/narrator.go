@@ -283,11 +283,11 @@ func (w *narrator) describeCommit(id uint64, before, now node) {
 	w.committed = append(w.committed, isNew...)
 	last, others, told := entries[len(entries)-1:], entries[:len(entries)-1], ""
 	if hasText(isNew) {
-		told = " The client gets a response."
+		told = " Only now may a node report success to the client."
 	}
 	switch {
 	case wasLeader && last[0].Term != now.Term:
-		w.reportViolation(file, function, "Node %d commits %s, which is from an earlier term. It must not count replicas of such an entry!%s", id, names(last), told)
+		w.reportViolation(file, function, "Node %d commits %s, which is from an earlier term. It must not count replicas of such an entry!", id, names(last))
 	case wasLeader && len(others) > 0:
 		w.add(file, function, "A majority has stored %s, so it is committed. This also commits all earlier entries: %s.%s", names(last), names(others), told)
 	case wasLeader:
