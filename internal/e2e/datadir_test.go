@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,11 +54,11 @@ func TestDamagedFiles(t *testing.T) {
 	n.Stop()
 	only := func(pattern string) string {
 		t.Helper()
-		files, err := filepath.Glob(filepath.Join(n.Dir, pattern))
+		files, err := fs.Glob(os.DirFS(n.Dir), pattern)
 		if err != nil || len(files) != 1 {
 			t.Fatalf("%s: %v, %v", pattern, files, err)
 		}
-		return files[0]
+		return filepath.Join(n.Dir, files[0])
 	}
 	flip := func(at int) func(string) string {
 		return func(s string) string { return s[:at] + string([]byte{s[at] ^ 1}) + s[at+1:] }

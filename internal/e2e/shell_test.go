@@ -41,7 +41,7 @@ var documentedPorts = []string{
 var buildGoreman sync.Once
 
 // goCommand replaces the go command, so that "go run ." does not build the program each time. The path of
-// the program contains the shell's directory, so that killNodes can find its processes.
+// the program contains the shell's directory, so that findNodes can find its processes.
 const goCommand = `#!/bin/sh
 case "$1 $2" in
 "run .") shift 2; exec "$DIR/bin/raftexample" "$@" ;;
@@ -203,9 +203,14 @@ func (sh *shell) interrupt() {
 	}
 }
 
+// findNodes returns a command that prints the process IDs of this shell's nodes, and fails if there are none.
+func (sh *shell) findNodes() *exec.Cmd {
+	return exec.Command("pgrep", "-f", regexp.QuoteMeta(sh.dir+"/bin/raftexample"))
+}
+
 // killNodes kills nodes that are still running after goreman has exited.
 func (sh *shell) killNodes() {
-	out, err := exec.Command("pgrep", "-f", sh.dir+"/bin/raftexample").Output()
+	out, err := sh.findNodes().Output()
 	if err != nil && len(out) > 0 {
 		sh.t.Error(err)
 	}

@@ -23,7 +23,7 @@ func TestNodesExitWhenGoremanDies(t *testing.T) {
 	writeFile(t, filepath.Join(sh.dir, "bin", "go"), strings.Replace(goCommand, `exec "$DIR/bin/raftexample" "$@"`, `"$DIR/bin/raftexample" "$@"; exit`, 1))
 	sh.start(startCluster)
 	sh.running[0].Kill()
-	testutil.WaitFor(t, "the exit of all nodes", func() bool { return exec.Command("pgrep", "-f", sh.dir+"/bin/raftexample").Run() != nil })
+	testutil.WaitFor(t, "the exit of all nodes", func() bool { return sh.findNodes().Run() != nil })
 }
 
 // A node survives its parent, unless it has the flag --stop-with-parent.

@@ -4,6 +4,7 @@ package rafttest
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -47,12 +48,12 @@ func copyLibrary(t *testing.T) (dir string, run func(command ...string) (string,
 	if out, err := run("exercise", "end", "all"); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	kept, err := filepath.Glob(filepath.Join(dir, "raft/rafttest/testdata/exercise/*.yours"))
+	kept, err := fs.Glob(os.DirFS(dir), "raft/rafttest/testdata/exercise/*.yours")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range kept {
-		if err := os.Remove(path); err != nil {
+		if err := os.Remove(filepath.Join(dir, path)); err != nil {
 			t.Fatal(err)
 		}
 	}
