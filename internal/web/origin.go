@@ -18,7 +18,7 @@ func checkSite(pages *http.CrossOriginProtection, req *http.Request) error {
 	case pages.Check(req) != nil:
 		return Errorf(http.StatusForbidden, "the request was rejected, because it comes from a web page of another site; if a proxy forwards requests to this node, the proxy must keep their Host header")
 	case isCrossSiteSubresource(req):
-		return Errorf(http.StatusForbidden, "a web page of another site can link to this URL, but cannot load it")
+		return Errorf(http.StatusForbidden, "a web page of another site can link to this URL, but cannot load it: open the URL in its own browser tab")
 	}
 	return nil
 }
