@@ -593,7 +593,7 @@ func testDisksAreNotMounted(t *testing.T, run Run) {
 		kill $n2; wait $n2
 		mv raftexample-1 disk-1
 		mv raftexample-2 disk-2`+startAll+"sleep 5", func(s *shell) {
-		if stopped := s.stopped(); len(stopped) != 1 || !strings.Contains(stopped[0].err.Error(), "first check that the disks of the other members are mounted") {
+		if stopped := s.stopped(); len(stopped) != 1 || !strings.Contains(stopped[0].err.Error(), "first check the working directories of the other members, and that their disks are mounted") {
 			t.Fatalf("member 3 has not stopped with this advice:\n%s", s.log)
 		}
 		s.runAll(`
