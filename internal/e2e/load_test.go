@@ -151,13 +151,15 @@ func TestLeaderKilled(t *testing.T) {
 	var pauses []time.Duration
 	for range testenv.Pick(3, 20) {
 		lead := c.Leader()
+		before := statusOf(t, c, lead).Term
 		l.waitForWrites(t, 100)
 		l.pause()
 		c.Nodes[lead].Kill()
 		l.waitForWrites(t, 200)
 		pause := l.pause()
-		if pause > 3*electionTimeout { // followers wait up to 2*electionTimeout, and the machine may be busy
-			t.Errorf("writes paused for %v", pause)
+		// Followers wait up to 2*electionTimeout, and again after each split vote. The machine may also be busy.
+		if terms := statusOf(t, c, c.Leader()).Term - before; pause > time.Duration(2*terms+1)*electionTimeout {
+			t.Errorf("writes paused for %v, and the term grew by %d", pause, terms)
 		}
 		pauses = append(pauses, pause)
 		c.Nodes[lead].Start()
