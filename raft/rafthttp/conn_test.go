@@ -1,4 +1,4 @@
-// Resolving the names of peers: name servers can be slow or down.
+// Connecting to peers: name servers can be slow or down, and sockets can lack an option.
 
 package rafthttp
 
@@ -7,11 +7,15 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"net/http"
+	"runtime"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	pb "example.com/raftexample/raft/raftpb"
 )
 
 // nameServers answer every query with 127.0.0.1, except the next silent ones, which they ignore.
@@ -137,4 +141,23 @@ func TestAddressesThatDropPackets(t *testing.T) {
 			conn.Close()
 		}
 	})
+}
+
+// Unix sockets reject TCP_USER_TIMEOUT, as the TCP sockets of some systems do.
+func TestStreamsWorkWithoutUserTimeout(t *testing.T) {
+	t.Chdir(t.TempDir()) // an absolute path may be too long for a socket
+	l, err := net.Listen("unix", "peer")
+	if err != nil && runtime.GOOS == "windows" {
+		t.Skipf("not all versions of Windows have Unix sockets: %v", err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	a, b := newHost(t, 1), newHost(t, 2)
+	a.Dial = func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", "peer") }
+	b.server = &http.Server{Handler: b.Handler()}
+	go b.server.Serve(l) //nolint:errcheck // net.ErrClosed
+	a.SetPeer(2, b.URL)
+	a.Send([]pb.Message{heartbeat(1, 2, 1)})
+	b.raft.await(t, "the message", func() bool { return len(b.raft.messages) == 1 })
 }
