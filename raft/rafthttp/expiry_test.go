@@ -1,0 +1,73 @@
+// Expiry: a certificate stops working when an authority on which it depends expires.
+
+package rafthttp
+
+import (
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"testing"
+	"time"
+
+	pb "example.com/raftexample/raft/raftpb"
+)
+
+func TestCertificateExpiresWithItsAuthorities(t *testing.T) {
+	today := time.Now().UTC().Truncate(time.Second)
+	day := func(n int) time.Time { return today.AddDate(0, 0, n) }
+	// sign returns a certificate for an authority's name and key.
+	sign := func(a, issuer *authority, days int) string {
+		cert := *a.cert
+		cert.NotAfter = day(days)
+		der, err := x509.CreateCertificate(rand.Reader, &cert, issuer.cert, &a.key.PublicKey, issuer.key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	}
+	ca, other, middle := newAuthority(t), newAuthority(t), newAuthority(t)
+	root := func(days int) string { return sign(ca, ca, days) }
+	for name, tt := range map[string]struct {
+		issuer   *authority // of the member's certificate, which is valid from day -10 to day 365
+		appended string     // to the member's certificate
+		trusted  string
+		days     int
+	}{
+		"new authority appended":   {ca, "", root(10) + sign(other, other, 900), 10},
+		"old authority unused":     {other, "", root(10) + sign(other, other, 900), 365},
+		"authority renewed":        {ca, "", root(10) + root(20) + root(5), 20},
+		"authority expired":        {ca, "", root(-1) + sign(other, other, 900), -1},
+		"issued after the expiry":  {ca, "", root(-20), -20},
+		"unknown authority":        {other, "", root(10), 365},
+		"intermediate":             {middle, sign(middle, ca, 5), root(900), 5},
+		"intermediate expired":     {middle, sign(middle, ca, -1), root(900), -1},
+		"root of the intermediate": {middle, sign(middle, ca, 900), root(10), 10},
+		"root in the file":         {middle, sign(middle, ca, 5) + root(900), root(900), 5},
+		"old root in the file":     {middle, root(3) + sign(middle, ca, 20), root(900), 20},
+		"unrelated in the file":    {ca, sign(other, other, 900), root(10), 10},
+		"unparsable in the file":   {ca, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", root(900), 365},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cert, key := tt.issuer.issue(t, func(c *x509.Certificate) { c.NotBefore, c.NotAfter = day(-10), day(365) })
+			write(t, cert, read(t, cert)+tt.appended)
+			write(t, ca.file, tt.trusted)
+			server, client, err := LoadTLS(ca.file, cert, key)
+			if err != nil {
+				t.Fatal(err)
+			}
+			a, b := newTLSHost(t, 1, server, client), newTLSHost(t, 2, server, client)
+			if got := a.CertificateEnd(); !got.Equal(day(tt.days)) {
+				t.Fatalf("CertificateEnd() = %v, want %v", got, day(tt.days))
+			}
+			warning := `member=1 end="` + day(tt.days).Format(time.DateTime)
+			if tt.days < 30 {
+				eventually(t, "the member's warning", func() bool { return a.log.count(warning) == 1 })
+			}
+			if 0 < tt.days && tt.days < 30 { // an expired certificate cannot connect
+				a.SetPeer(2, b.URL)
+				a.Send([]pb.Message{heartbeat(1, 2, 1)})
+				eventually(t, "the peer's warning", func() bool { return b.log.count(warning) == 1 })
+			}
+		})
+	}
+}
