@@ -48,14 +48,19 @@ func TestCertificateExpiresWithItsAuthorities(t *testing.T) {
 		"unparsable in the file":   {ca, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", root(900), 365},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cert, key := tt.issuer.issue(t, func(c *x509.Certificate) { c.NotBefore, c.NotAfter = day(-10), day(365) })
-			write(t, cert, read(t, cert)+tt.appended)
 			write(t, ca.file, tt.trusted)
-			server, client, err := LoadTLS(ca.file, cert, key)
-			if err != nil {
-				t.Fatal(err)
+			start := func(id uint64, usage x509.ExtKeyUsage) *host {
+				cert, key := tt.issuer.issue(t, func(c *x509.Certificate) {
+					c.NotBefore, c.NotAfter, c.ExtKeyUsage = day(-10), day(365), []x509.ExtKeyUsage{usage}
+				})
+				write(t, cert, read(t, cert)+tt.appended)
+				server, client, err := LoadTLS(ca.file, cert, key)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return newTLSHost(t, id, server, client)
 			}
-			a, b := newTLSHost(t, 1, server, client), newTLSHost(t, 2, server, client)
+			a, b := start(1, x509.ExtKeyUsageClientAuth), start(2, x509.ExtKeyUsageServerAuth)
 			if got := a.CertificateEnd(); !got.Equal(day(tt.days)) {
 				t.Fatalf("CertificateEnd() = %v, want %v", got, day(tt.days))
 			}
