@@ -5,6 +5,8 @@
 package raft
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -459,5 +461,130 @@ func TestRemovedFollowerDoesNotCampaign(t *testing.T) {
 	}
 	if err := n.Campaign(); err != nil || n.raft.role != StateFollower || n.raft.Term != 1 {
 		t.Errorf("%v in term %d, %v", n.raft.role, n.raft.Term, err)
+	}
+}
+
+// groupThatMissedCommit returns a group whose leader, node 1, has committed the write "kept" and a membership change. The
+// other nodes have the change, but neither its commit index nor the write after it. Node 4, if there is one, is down.
+func groupThatMissedCommit(t *testing.T, voters int, change string, configure func(*Config)) *group {
+	g := newGroup(t, voters, configure)
+	delete(g.nodes, 4)
+	g.elect(1)
+	leader := g.nodes[1]
+	err := errors.Join(leader.Propose([]byte("kept")), leader.ProposeConfChange(v2(pb.ConfChangeTransitionAuto, change)))
+	for _, m := range leader.drain(t) {
+		if n := g.nodes[m.To]; n != nil {
+			mustStep(t, n, m)
+		}
+	}
+	if err := errors.Join(err, leader.Propose([]byte("unsent"))); err != nil {
+		t.Fatal(err)
+	}
+	g.drop = func(m pb.Message) bool { return m.From == 1 }
+	g.settle()
+	g.drop = nil
+	if leader.raft.isVoter(1) || !g.nodes[2].raft.isVoter(1) {
+		t.Fatal("node 1 must have applied the change, but node 2 must not")
+	}
+	return g
+}
+
+// The other nodes need the vote of a former leader, which has a newer log, but cannot campaign.
+func TestRemovedLeaderDoesNotBlockElections(t *testing.T) {
+	for _, tt := range []struct {
+		name               string
+		voters             int
+		change             string
+		restart, laterTerm bool
+	}{
+		{name: "two voters", voters: 2, change: "r1"},
+		{name: "two voters that restart", voters: 2, change: "r1", restart: true},
+		{name: "four voters", voters: 4, change: "r1"},
+		{name: "the leader becomes a learner", voters: 4, change: "l1"},
+		{name: "candidates in a later term", voters: 4, change: "r1", laterTerm: true},
+	} {
+		for _, preVote := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, PreVote=%t", tt.name, preVote), func(t *testing.T) {
+				configure := func(c *Config) { c.PreVote, c.CheckQuorum, c.StepDownOnRemoval = preVote, true, true }
+				g := groupThatMissedCommit(t, tt.voters, tt.change, configure)
+				for id, n := range g.nodes {
+					if tt.laterTerm && id != 1 {
+						n.raft.becomeFollower(n.raft.Term+1, None)
+					}
+					if tt.restart {
+						c := testConfig(id, n.storage)
+						configure(c)
+						rn, err := NewRawNode(c)
+						if err != nil {
+							t.Fatal(err)
+						}
+						g.nodes[id] = &member{RawNode: rn, storage: n.storage}
+					}
+				}
+				for range 100 {
+					for _, n := range g.nodes {
+						n.Tick()
+					}
+					g.settle()
+				}
+				if err := g.nodes[2].Propose([]byte("new")); err != nil {
+					t.Fatalf("a write after 100 ticks returns %v", err)
+				}
+				g.settle()
+				var writes []string
+				for _, e := range g.nodes[2].applied {
+					if e.Type == pb.EntryNormal && len(e.Data) > 0 {
+						writes = append(writes, string(e.Data))
+					}
+				}
+				if want := []string{"kept", "new"}; !slices.Equal(writes, want) {
+					t.Errorf("node 2 has applied %q, want %q", writes, want)
+				}
+			})
+		}
+	}
+}
+
+// §5.3: only the same index and term prove that the candidate has the committed entry that a rejection names.
+func TestCandidateCommitsOnlyMatchingEntry(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		named  entryID
+		commit uint64
+		role   StateType
+	}{
+		{"same entry", entryID{term: 2, index: 2}, 2, StateFollower},
+		{"missing entry", entryID{term: 2, index: 4}, 1, StateCandidate},
+		{"earlier term", entryID{term: 1, index: 2}, 1, StateCandidate},
+		{"later term", entryID{term: 3, index: 2}, 1, StateCandidate},
+		{"already committed", entryID{term: 1, index: 1}, 1, StateCandidate},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			n := nodeWith(t, 3, 1, 1, 2, 2)
+			if err := n.Campaign(); err != nil {
+				t.Fatal(err)
+			}
+			n.step(t, pb.Message{Type: pb.MsgVoteResp, From: 2, To: 1, Term: 4, Reject: true, LogTerm: tt.named.term, Commit: tt.named.index})
+			want := pb.HardState{Term: 4, Vote: 1, Commit: tt.commit}
+			if st := n.BasicStatus(); st.HardState != want || st.RaftState != tt.role {
+				t.Errorf("the node is %v with %v, want %v with %v", st.RaftState, st.HardState, tt.role, want)
+			}
+		})
+	}
+}
+
+func TestVoterDoesNotShareCommit(t *testing.T) {
+	n := nodeWith(t, 1, 1, 1)
+	if m := one(t, n.step(t, pb.Message{Type: pb.MsgVote, From: 2, To: 1, Term: 2})); !m.Reject || m.Commit != 0 || m.LogTerm != 0 {
+		t.Errorf("the response is %s, want a rejection that names no entry", DescribeMessage(m, nil))
+	}
+}
+
+func TestLateRejectionDoesNotDeposeLeader(t *testing.T) {
+	n := nodeWith(t, 1, 0, 1)
+	n.lead(t)
+	n.step(t, pb.Message{Type: pb.MsgPreVoteResp, From: 3, To: 1, Term: 1, Reject: true, LogTerm: 1, Commit: 1})
+	if n.raft.role != StateLeader {
+		t.Errorf("the leader has become %v", n.raft.role)
 	}
 }

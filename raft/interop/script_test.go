@@ -131,6 +131,7 @@ type difference struct {
 // compare runs a script in two worlds and returns the first difference.
 func compare(p plan, script []op, a, b func(id uint64) engine) *difference {
 	wa, wb := newWorld(p, a), newWorld(p, b)
+	wa.compared, wb.compared = true, true
 	la, lb := wa.start(), wb.start()
 	if !bytes.Equal(la, lb) {
 		return &difference{-1, string(la), string(lb)}
