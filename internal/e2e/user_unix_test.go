@@ -15,8 +15,8 @@ import (
 )
 
 // After a run with sudo, the data directory belongs to root. When another user starts the node, the error
-// contains a command that corrects the owner, and the command works. The error for port 80 explains why
-// that user cannot use it.
+// contains a command that corrects the owner, and the command works, even through a symbolic link. The error
+// for port 80 explains why that user cannot use it.
 func TestOtherUser(t *testing.T) {
 	testenv.NeedRoot(t)
 	t.Parallel()
@@ -26,17 +26,21 @@ func TestOtherUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	program := filepath.Join(dir, "raftexample")
-	if out, err := exec.Command("cp", Program(t), program).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	shell := func(script string, args ...string) string {
+		t.Helper()
+		cmd := exec.Command("bash", append([]string{"-c", script, "bash"}, args...)...)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+		return string(out)
 	}
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	shell(`cp "$1" raftexample && chmod 755 . && mkdir disk && ln -s disk data`, Program(t))
 	ports := testutil.FreePorts(t, 2)
 	start := func(user uint32, flags ...string) *Process {
 		args := append([]string{"--cluster", "http://127.0.0.1:" + ports[0], "--port", ports[1], "--data-dir", filepath.Join(dir, "data")}, flags...)
-		cmd := exec.Command(program, args...)
+		cmd := exec.Command(filepath.Join(dir, "raftexample"), args...)
 		cmd.Dir = dir
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}}
 		return StartProcess(t, cmd)
@@ -52,9 +56,7 @@ func TestOtherUser(t *testing.T) {
 	if status != 1 || !strings.Contains(refused.Output(), "belongs to root") || !strings.HasPrefix(advice, "chown ") {
 		t.Fatalf("exit status %d, and the output\n%s", status, refused.Output())
 	}
-	if out, err := exec.Command("bash", "-c", advice).CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", advice, err, out)
-	}
+	shell(advice)
 	node := start(nobody)
 	if got := testutil.Get(t, key); got != "v" {
 		t.Errorf("after the command in the error, the node returns %q", got)
