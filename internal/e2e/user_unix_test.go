@@ -15,8 +15,9 @@ import (
 )
 
 // After a run with sudo, the data directory belongs to root. When another user starts the node, the error
-// contains a command that corrects the owner, and the command works, even through a symbolic link. The error
-// for port 80 explains why that user cannot use it.
+// contains a command that corrects the owner, and the command works, even through a symbolic link. A node that
+// owns only the content of its directory keeps serving, warns once, and records its epoch after a repair. The
+// error for port 80 explains why that user cannot use it.
 func TestOtherUser(t *testing.T) {
 	testenv.NeedRoot(t)
 	t.Parallel()
@@ -62,6 +63,21 @@ func TestOtherUser(t *testing.T) {
 		t.Errorf("after the command in the error, the node returns %q", got)
 	}
 	node.Stop()
+
+	const warning = "could not write to the data directory"
+	epochs := shell("chown root disk && cat disk/sessions.json")
+	node = start(nobody)
+	testutil.WaitFor(t, "the warning", func() bool { return strings.Contains(node.Output(), warning) })
+	testutil.Put(t, key, "w")
+	// With the sticky bit, the node can create a file, but cannot replace root's. So a failed retry leaves a trace.
+	shell("chown root disk/sessions.json && chmod 1777 disk")
+	testutil.WaitFor(t, "a retry", func() bool { return strings.Contains(shell("ls disk"), "sessions.json.tmp") })
+	shell(advice)
+	testutil.WaitFor(t, "a new epoch", func() bool { return shell("cat disk/sessions.json") != epochs })
+	node.Stop()
+	if out := node.Output(); strings.Count(out, warning) != 1 || !strings.Contains(out, "permission denied") {
+		t.Error("want one warning, with its cause")
+	}
 
 	if first, err := os.ReadFile("/proc/sys/net/ipv4/ip_unprivileged_port_start"); err != nil || strings.TrimSpace(string(first)) != "1024" {
 		t.Skip("on this system, all users can use ports below 1024")
