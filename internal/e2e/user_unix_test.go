@@ -72,7 +72,7 @@ func TestOtherUser(t *testing.T) {
 	// With the sticky bit, the node can create a file, but cannot replace root's. So a failed retry leaves a trace.
 	shell("chown root disk/sessions.json && chmod 1777 disk")
 	testutil.WaitFor(t, "a retry", func() bool { return strings.Contains(shell("ls disk"), "sessions.json.tmp") })
-	shell(advice)
+	shell("chown --reference=disk/member.json disk") // without -R, which fails if a file is renamed in the meantime
 	testutil.WaitFor(t, "a new epoch", func() bool { return shell("cat disk/sessions.json") != epochs })
 	node.Stop()
 	if out := node.Output(); strings.Count(out, warning) != 1 || !strings.Contains(out, "permission denied") {
