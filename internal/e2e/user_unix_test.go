@@ -37,27 +37,33 @@ func TestOtherUser(t *testing.T) {
 		}
 		return string(out)
 	}
-	shell(`cp "$1" raftexample && chmod 755 . && mkdir disk && ln -s disk data`, Program(t))
+	const dataDir = "./-bob's data"
+	shell(`cp "$1" raftexample && chmod 755 . && mkdir -m 711 disk && ln -s disk "$2"`, Program(t), dataDir)
 	ports := testutil.FreePorts(t, 2)
 	start := func(user uint32, flags ...string) *Process {
-		args := append([]string{"--cluster", "http://127.0.0.1:" + ports[0], "--port", ports[1], "--data-dir", filepath.Join(dir, "data")}, flags...)
+		args := append([]string{"--cluster", "http://127.0.0.1:" + ports[0], "--port", ports[1], "--data-dir", dataDir}, flags...)
 		cmd := exec.Command(filepath.Join(dir, "raftexample"), args...)
 		cmd.Dir = dir
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}}
 		return StartProcess(t, cmd)
 	}
+	advice := func() string {
+		t.Helper()
+		refused := start(nobody)
+		status := refused.Exit()
+		_, command, _ := strings.Cut(strings.TrimSpace(refused.Output()), "or run: sudo ")
+		if status != 1 || !strings.Contains(refused.Output(), "belongs to root") || !strings.HasPrefix(command, "chown ") {
+			t.Fatalf("exit status %d, and the output\n%s", status, refused.Output())
+		}
+		return command
+	}
+	advice() // here, the error names the empty directory, not a file in it
 	key := "http://127.0.0.1:" + ports[1] + "/k"
 	root := start(0)
 	testutil.Put(t, key, "v")
 	root.Stop()
 
-	refused := start(nobody)
-	status := refused.Exit()
-	_, advice, _ := strings.Cut(strings.TrimSpace(refused.Output()), "or run: sudo ")
-	if status != 1 || !strings.Contains(refused.Output(), "belongs to root") || !strings.HasPrefix(advice, "chown ") {
-		t.Fatalf("exit status %d, and the output\n%s", status, refused.Output())
-	}
-	shell(advice)
+	shell(advice())
 	node := start(nobody)
 	if got := testutil.Get(t, key); got != "v" {
 		t.Errorf("after the command in the error, the node returns %q", got)
@@ -65,7 +71,7 @@ func TestOtherUser(t *testing.T) {
 	node.Stop()
 
 	const warning = "could not write to the data directory"
-	epochs := shell("chown root disk && cat disk/sessions.json")
+	epochs := shell("chown root disk && chmod 755 disk && cat disk/sessions.json")
 	node = start(nobody)
 	testutil.WaitFor(t, "the warning", func() bool { return strings.Contains(node.Output(), warning) })
 	testutil.Put(t, key, "w")
@@ -82,7 +88,7 @@ func TestOtherUser(t *testing.T) {
 	if first, err := os.ReadFile("/proc/sys/net/ipv4/ip_unprivileged_port_start"); err != nil || strings.TrimSpace(string(first)) != "1024" {
 		t.Skip("on this system, all users can use ports below 1024")
 	}
-	refused = start(nobody, "--port", "80")
+	refused := start(nobody, "--port", "80")
 	if status := refused.Exit(); status != 1 || !strings.Contains(refused.Output(), "port below 1024") {
 		t.Errorf("port 80: exit status %d, and the output\n%s", status, refused.Output())
 	}
