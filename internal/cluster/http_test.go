@@ -54,7 +54,9 @@ func TestLearnerParameter(t *testing.T) {
 			t.Errorf("%q: %v, %v, want %v", query, cc.Type, err, want)
 		}
 	}
-	if _, err := parseChange(post("?Learner")); web.StatusOf(err) != 400 {
-		t.Errorf("a misspelt parameter: %v", err)
+	for _, query := range []string{"?Learner", "?learner;", "?learner%", "?learner=%"} {
+		if cc, err := parseChange(post(query)); err == nil || web.StatusOf(err) != 400 {
+			t.Errorf("%q: %v, %v, want status 400", query, cc.Type, err)
+		}
 	}
 }
