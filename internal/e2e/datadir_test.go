@@ -45,7 +45,8 @@ func checkRefusesToStart(t *testing.T, what string, n *Node, flags []string, say
 // the file and a remedy. The node changes no file, so an operator can restore a good copy.
 func TestDamagedFiles(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 1, "--snapshot-entries", "10")
+	// The writes suffice for only one snapshot, because a stop during a second one could leave two files.
+	c := Start(t, 1, "--snapshot-entries", "20")
 	n := c.Nodes[0]
 	for i := range 25 {
 		testutil.Put(t, c.URL(0, fmt.Sprintf("/k%d", i)), "value")
