@@ -9,7 +9,7 @@
 // contains the responses to deliver once its work is done. So promises still wait for the disk, and
 // this node learns what has been stored.
 //
-// As with etcd's library, the user is responsible for delaying one type of message: a MsgVote must
+// Config.AsyncStorageWrites lists the messages that must wait. As with etcd's library, a MsgVote must
 // not be sent before the MsgStorageAppend of the same Ready is done. Otherwise, a crash could lose
 // the candidate's own vote, or the log that the request describes. The node could then be elected
 // twice in that term, or win with votes for a log that it no longer has.
