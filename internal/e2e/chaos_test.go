@@ -141,6 +141,9 @@ func TestChaos(t *testing.T) {
 			c.Nodes[i].Resume()
 		},
 		"stopped": func(i int) {
+			// The previous fault may have just restarted the node. An interrupt kills a node until it has
+			// installed its signal handler, which it does before it prints anything.
+			testutil.WaitFor(t, "the node's first output", func() bool { return c.Nodes[i].Output() != "" })
 			c.Nodes[i].Stop()
 			c.sleep(ctx, 2*time.Second)
 			c.Nodes[i].Start()

@@ -154,6 +154,9 @@ func TestAllMembersMove(t *testing.T) {
 		}
 
 		// After a move, --force-new-cluster still works.
+		for i := range c.Nodes {
+			c.Ready(i) // the write needed only a majority, so a node may not handle signals yet
+		}
 		for _, n := range c.Nodes {
 			n.Stop()
 		}
