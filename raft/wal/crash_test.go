@@ -89,11 +89,17 @@ func (c *contents) random(r *rand.Rand) *batch {
 		index := c.marker.Index + 1 + r.Uint64N(commit-c.marker.Index)
 		b.marker = pb.SnapshotMetadata{Index: index, Term: c.termOf(index)}
 	case kind == 1: // a leader sent one
-		b.marker = pb.SnapshotMetadata{Index: c.last() + 1 + r.Uint64N(5), Term: term}
-		commit = b.marker.Index
+		commit += 1 + r.Uint64N(c.last()-commit+5)
+		if commit <= c.last() {
+			// It ends among conflicting entries. If their term were not earlier, they could return after Compact; see applyMarker.
+			term = max(term, c.lastTerm()+1)
+		}
+		b.marker = pb.SnapshotMetadata{Index: commit, Term: term}
 		if r.IntN(2) == 0 { // and entries right after it, which belong to the same batch
 			b.entries = entries(term, commit+1, 1+r.IntN(4))
 		}
+	case kind < 4: // a long tail, which later batches may replace
+		b.entries = entries(term, c.last()+1, 10+r.IntN(30))
 	case kind < 10:
 		first := commit + 1 + r.Uint64N(c.last()-commit+1)
 		if first <= c.last() {
@@ -122,6 +128,8 @@ type workload struct {
 	disk     *crashfs.FS
 	possible []*contents // the log as it was opened, then after each batch
 	acked    int         // the first index in possible that a crash may restore
+
+	droppedReplaced bool // Compact has dropped a segment with entries that the marker does not cover
 }
 
 // options returns options with small segments, so that the log needs many.
@@ -162,12 +170,16 @@ func (l *workload) use(r *rand.Rand, n int) error {
 	if err != nil {
 		return err
 	}
+	highest := map[uint64]uint64{} // by segment number: the highest index that was saved there
 	for range n {
 		now := l.possible[len(l.possible)-1]
 		b := now.random(r)
 		l.possible = append(l.possible, now.after(b))
 		if err := w.Save(b.state, b.entries, b.marker, b.sync); err != nil {
 			return errors.Join(err, w.Close())
+		}
+		for _, e := range b.entries {
+			highest[w.header.number] = max(highest[w.header.number], e.Index)
 		}
 		if b.sync {
 			l.acked = len(l.possible) - 1
@@ -184,10 +196,16 @@ func (l *workload) use(r *rand.Rand, n int) error {
 			if err != nil {
 				return errors.Join(err, w.Close())
 			}
+			for number, index := range highest {
+				l.droppedReplaced = l.droppedReplaced || number < w.segments[0].number && index > w.marker.Index
+			}
 		}
 	}
 	if err := w.Close(); err != nil {
 		return err
+	}
+	if w.pending != (pb.HardState{}) { // Close does not report a full disk if only the commit index is lost
+		return fmt.Errorf("the last hard state was not saved: %w", syscall.ENOSPC)
 	}
 	l.acked = len(l.possible) - 1
 	return nil
@@ -233,11 +251,13 @@ func seeds() uint64 { return testenv.Pick[uint64](3, 40) }
 // diss. §3.8: Acknowledged batches survive a crash at any step, and so do batches saved
 // after the restart.
 func TestCrashAtEveryStep(t *testing.T) {
+	droppedReplaced := false
 	for seed := range seeds() {
 		whole, err := fromSeed(seed, func(*crashfs.FS) {})
 		if err != nil {
 			t.Fatalf("seed %d: without a crash: %v", seed, err)
 		}
+		droppedReplaced = droppedReplaced || whole.droppedReplaced
 		for step := 3; step <= whole.disk.Ops(); step++ {
 			l, err := fromSeed(seed, func(disk *crashfs.FS) { disk.CrashAt(step) })
 			if !errors.Is(err, crashfs.ErrCrashed) {
@@ -256,6 +276,9 @@ func TestCrashAtEveryStep(t *testing.T) {
 				}
 			}
 		}
+	}
+	if !droppedReplaced {
+		t.Error("Compact has never dropped replaced entries")
 	}
 }
 
