@@ -7,9 +7,11 @@ import (
 	"math"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	pb "example.com/raftexample/raft/raftpb"
 	"example.com/raftexample/raft/vfs/crashfs"
@@ -125,6 +127,37 @@ func TestSpareSurvivesARestart(t *testing.T) {
 		}
 	}
 	mustClose(t, w)
+}
+
+// A missing spare file is created with the first entries, and not by Open, because Reserve returns 0 until the
+// program has loaded its state.
+func TestMissingSpareLeavesTheReserve(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		reserve  int64
+		hasSpare bool
+	}{{"room for both", 1 << 20, true}, {"room only for the reserve", 10 << 20, false}} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				disk, reserve := &smallDisk{crashfs.New(), 10 << 20}, int64(0)
+				o := Options{FS: disk, SegmentBytes: 1 << 16, Reserve: func() int64 { return reserve }}
+				w, _ := mustOpen(t, "/wal", o)
+				mustClose(t, w)
+				if err := disk.Remove("/wal/spare"); err != nil {
+					t.Fatal(err)
+				}
+				w, _ = mustOpen(t, "/wal", o)
+				mustSave(t, w, pb.HardState{Term: 1}, nil, pb.SnapshotMetadata{})
+				synctest.Wait() // a spare file is created in the background
+				reserve = tt.reserve
+				mustSave(t, w, pb.HardState{}, entries(1, 1, 1), pb.SnapshotMetadata{})
+				mustClose(t, w)
+				if names, err := disk.List("/wal"); err != nil || slices.Contains(names, spareName) != tt.hasSpare {
+					t.Errorf("the files are %v, %v; want a spare file: %t", names, err, tt.hasSpare)
+				}
+			})
+		})
+	}
 }
 
 // The system reports the free space of a real disk.
