@@ -160,6 +160,33 @@ func TestMissingSpareLeavesTheReserve(t *testing.T) {
 	}
 }
 
+// Open reserves the blocks of an existing spare file again, because a copy may have lost them. Without Reserve, Open also creates a
+// missing spare file. So another program cannot take this room while no entries arrive.
+func TestOpenPreparesTheSpare(t *testing.T) {
+	for name, reserve := range map[string]func() int64{"existing": func() int64 { return 0 }, "missing": nil} {
+		disk, prepared := crashfs.New(), false
+		o := Options{FS: disk, SegmentBytes: 1 << 16, Reserve: reserve}
+		w, _ := mustOpen(t, "/wal", o)
+		mustClose(t, w)
+		if name == "missing" {
+			if err := disk.Remove("/wal/spare"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		disk.Fault = func(op crashfs.Op) error {
+			if op.Kind == "Preallocate" && strings.HasSuffix(op.Name, spareName) {
+				prepared = true
+			}
+			return nil
+		}
+		w, _ = mustOpen(t, "/wal", o)
+		mustClose(t, w) // waits for the spare file
+		if !prepared {
+			t.Errorf("Open does not prepare the %s spare file", name)
+		}
+	}
+}
+
 // The system reports the free space of a real disk.
 func TestFreeSpaceOfRealDisk(t *testing.T) {
 	w, _ := mustOpen(t, filepath.Join(t.TempDir(), "wal"), Options{Inline: true})
