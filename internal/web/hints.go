@@ -57,13 +57,13 @@ func escape(path string) string {
 	return strings.NewReplacer("%2F", "/", "+", "%20").Replace(url.QueryEscape(path))
 }
 
-// unconfirmedHint also names the disk, because a read waits until this node has saved and applied the confirmed entries.
+// unconfirmedHint also names the disk and the load, because a read waits until this node has saved and applied the confirmed entries.
 func unconfirmedHint(req *http.Request) string {
 	advice := "this node may be unable to reach a majority, or its disk may not respond: retry, or ask another node"
 	if isRead(req) && !isReservedPath(req) {
 		advice += ", or add ?stale to read data that may be out of date"
 	}
-	return advice
+	return advice + "; this also happens while a node is still loading its data"
 }
 
 func memberHint(method, at, id string) string {
