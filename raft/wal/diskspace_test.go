@@ -111,6 +111,18 @@ func TestSegmentsOnASmallDisk(t *testing.T) {
 	}
 }
 
+// A snapshot that is being written lowers both the free space and the reserve. This gives the log no room.
+func TestShrinkingReserveGivesNoRoom(t *testing.T) {
+	disk := &smallDisk{crashfs.New(), 20 << 20}
+	reserve := func() int64 {
+		disk.free -= 2 << 20 // the snapshot has just written this much, and still needs all the rest
+		return disk.free
+	}
+	if _, _, err := Open("/wal", Options{FS: disk, Inline: true, Reserve: reserve}); !errors.Is(err, ErrFull) {
+		t.Errorf("Open returned %v, want ErrFull", err)
+	}
+}
+
 // The file for the next segment already exists when the log is opened. Its blocks are reserved, so
 // the log can use it, although the disk is full by now.
 func TestSpareSurvivesARestart(t *testing.T) {
