@@ -13,8 +13,8 @@ import (
 // defaultHangTimeout is the default for Options.HangTimeout.
 const defaultHangTimeout = 2 * time.Second
 
-// IsHanging reports whether a write to the log or to a snapshot has been in progress for Options.HangTimeout. It may be
-// called from any goroutine.
+// IsHanging reports whether a write to the log or to a snapshot has been in progress for Options.HangTimeout. If a snapshot
+// waits for the removal of replaced files, this wait counts as a write. IsHanging may be called from any goroutine.
 func (s *Storage) IsHanging() bool {
 	return max(s.logCall.elapsed(), s.snapshotCall.elapsed()) > cmp.Or(s.options.HangTimeout, defaultHangTimeout)
 }
