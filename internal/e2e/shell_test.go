@@ -33,7 +33,7 @@ type shell struct {
 
 // documentedPorts are the ports in the documentation and in the Procfile.
 var documentedPorts = []string{
-	"12379", "22379", "32379", "42379", "12380", "22380", "32380", "42380",
+	"12379", "22379", "32379", "42379", "12380", "22380", "32380", "42380", "52379", "52380",
 	"13379", "23379", "33379", "13380", "23380", "33380", // after a move
 }
 
