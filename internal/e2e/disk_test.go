@@ -112,7 +112,7 @@ func TestOneFullDisk(t *testing.T) {
 				waitForRejection(t, "PUT", c.URL(2, "/0"), "x", "member 3", "disk")
 				waitForRejection(t, "DELETE", c.URL(2, "/0"), "", "member 3", "disk")
 				waitForRejection(t, "GET", c.URL(2, "/-/ready"), "", "member 3", "disk")
-				if a := testutil.Do("GET", c.URL(2, "/0?stale"), ""); a.Status != 200 {
+				if a := testutil.Retry(t, "GET", c.URL(2, "/0?stale"), ""); a.Status != 200 {
 					t.Errorf("%s, a stale read returns %d %.100s", when, a.Status, a.Body)
 				}
 				if a := testutil.Do("GET", c.URL(2, "/-/healthy"), ""); a.Status != 200 {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -107,5 +108,48 @@ func TestPartitionEndsWithSnapshot(t *testing.T) {
 	}
 	if metrics(t, c, 0)[`snapshots_total{kind="received"}`] == 0 {
 		t.Error("node 1 has not received a snapshot")
+	}
+}
+
+// A client gives up a write at an isolated leader, and writes a newer value at the next leader. When the network heals, the
+// old leader does not propose the abandoned write again. But it does so for a client that still waits.
+func TestAbandonedWriteIsNotProposedAgain(t *testing.T) {
+	testenv.NeedPrograms(t, "haproxy")
+	t.Parallel()
+	c, separate := startPartitionable(t, 3, "--tick", "500ms") // so that the writes do not time out during the partition
+	c.MakeLeader(0)
+	old := c.Nodes[0]
+	proxy, settings := balancerSettings(t, "haproxy", old, old, old)
+	startHAProxy(t, settings)
+	testutil.Get(t, loopback+proxy+"/-/ready")
+	before := statusOf(t, c, 0).LastIndex
+
+	separate(0)
+	put := func(port, key string) net.Conn {
+		return sendRaw(t, port, "PUT /"+key+" HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\nold")
+	}
+	abandoned := map[string]net.Conn{"direct": put(old.Port, "direct"), "proxied": put(proxy, "proxied")}
+	waiting := put(old.Port, "waiting")
+	testutil.WaitFor(t, "the isolated leader to append the writes", func() bool { return statusOf(t, c, 0).LastIndex == before+3 })
+	for _, conn := range abandoned {
+		conn.Close()
+	}
+	testutil.WaitFor(t, "the next leader", func() bool { return statusOf(t, c, 1).Leader > 1 })
+	for key := range abandoned {
+		testutil.Put(t, c.URL(1, "/"+key), "new")
+	}
+	separate()
+
+	if status, body := readResponse(t, waiting); status != 204 {
+		t.Fatalf("the client that waits receives %d %s, want 204", status, body)
+	}
+	testutil.WaitFor(t, "the end of the abandoned requests", func() bool {
+		m := metrics(t, c, 0)
+		return m[`http_request_seconds_count{code="204",method="PUT"}`]+m[`http_request_seconds_count{code="503",method="PUT"}`] == 3
+	})
+	for key := range abandoned {
+		if got := testutil.Get(t, c.URL(1, "/"+key)); got != "new" {
+			t.Errorf("the key %s has the value %q, want the acknowledged one", key, got)
+		}
 	}
 }
