@@ -1,0 +1,7 @@
+//go:build !unix
+
+package vfs
+
+import "os"
+
+func hasNoLinks(*os.File) bool { return false } // so a replaced file goes unnoticed
