@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -100,11 +101,10 @@ func (n *Node) Start(flags ...string) {
 		}
 		members = append(members, fmt.Sprintf("%d=%s", m.ID, url))
 	}
-	args := []string{
-		n.Program, "--id", strconv.Itoa(n.ID), "--cluster", strings.Join(members, ","),
-		"--port", n.Port, "--data-dir", n.Dir,
+	args := slices.Concat([]string{n.Program, "--id", strconv.Itoa(n.ID), "--port", n.Port, "--data-dir", n.Dir}, n.Flags, flags)
+	if !slices.Contains(args, "--cluster") { // which cannot be repeated
+		args = append(args, "--cluster", strings.Join(members, ","))
 	}
-	args = append(append(args, n.Flags...), flags...)
 	if n.Limit != "" {
 		args = append([]string{"sh", "-c", "ulimit " + n.Limit + ` && exec "$0" "$@"`}, args...)
 	}
