@@ -19,7 +19,8 @@ const maxEndedStreams = 1 << 14
 
 var errRepeatedStream = errors.New("a proxy between the members has repeated a request: turn off its retries")
 
-// streamIDs holds the IDs of the incoming streams that are open or have ended recently. A restart loses them.
+// streamIDs holds the IDs of the incoming streams that are open or have ended recently. A restart loses them. But a
+// restarted node can lead only a later term, in which package linearizable skips the commands of an old stream.
 type streamIDs struct {
 	mu          sync.Mutex
 	open, ended []uint64 // oldest first
