@@ -29,6 +29,11 @@ func TestPage(t *testing.T) {
 	p.Click("input")
 	p.Press("a")
 	p.Await("the effects of all clicks and keys", `document.title == "t clicked ArrowLeft a" && document.querySelector("input").value == "a"`)
+	p.Fill("input", "é 😀")
+	p.Await("the new text", `document.querySelector("input").value == "é 😀"`)
+	p.Eval(`ondblclick = () => document.title += " twice"`, nil)
+	p.DoubleClick("button", func() { p.Eval(`document.title += " between"`, nil) })
+	p.Await("a double click", `document.title.endsWith(" clicked between clicked twice")`)
 
 	var wide []any
 	p.Size(390, 700, true, true)
