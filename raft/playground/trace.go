@@ -123,6 +123,8 @@ type recorder struct {
 	inFlight []*Message              // the messages in flight, in the order of the story's Sent
 	received map[uint64][]pb.Message // the messages that each node has received since it last did work
 	ran      map[uint64]coverage     // the code that each node has run since then
+
+	additions map[uint64]addition // by node; only histories have them
 }
 
 // startCluster executes the first line of a story, which starts a group of nodes.
@@ -132,6 +134,7 @@ func (c *recorder) startCluster(line string) {
 	}
 	c.narrator = narrator{nodes: map[uint64]node{}, votes: map[[2]uint64]uint64{}, leaders: map[uint64]uint64{}, reads: map[string]int{}}
 	c.received, c.ran, c.inFlight = map[uint64][]pb.Message{}, map[uint64]coverage{}, nil
+	c.additions = map[uint64]addition{}
 	c.story.Play(line)
 	for _, id := range c.story.IDs() {
 		c.recordState(id)
@@ -187,8 +190,8 @@ func (c *recorder) send() []pb.Message {
 }
 
 // arrive delivers a message in flight ("deliver"), delivers it but keeps it in flight ("repeat"), or
-// loses it ("lose").
-func (c *recorder) arrive(word string, i int) {
+// loses it ("lose"). It returns the output of the story.
+func (c *recorder) arrive(word string, i int) string {
 	m, number := c.story.Sent()[i], 0
 	for _, other := range c.story.Sent()[:i+1] {
 		if other.From == m.From && other.To == m.To {
@@ -203,22 +206,29 @@ func (c *recorder) arrive(word string, i int) {
 		c.received[m.To] = append(c.received[m.To], m)
 	}
 	c.send() // the repeated message
+	return out
 }
 
 // recordState records how a node looks, if this has changed.
 func (c *recorder) recordState(id uint64) {
 	n := observe(c.story.Node(id))
+	switch a, isNew := c.additions[id]; {
+	case a.hasFailed:
+		n.shownAs = "not added"
+	case n.isDown:
+		n.shownAs = "down"
+	case isNew:
+		n.shownAs = "joining"
+	default:
+		n.shownAs = map[raft.StateType]string{
+			raft.StateFollower: "follower", raft.StatePreCandidate: "pre-candidate", raft.StateCandidate: "candidate", raft.StateLeader: "leader",
+		}[n.role]
+	}
 	if before, isKnown := c.nodes[id]; isKnown && reflect.DeepEqual(before, n) {
 		return
 	}
 	c.nodes[id] = n
-	role := "down"
-	if !n.isDown {
-		role = map[raft.StateType]string{
-			raft.StateFollower: "follower", raft.StatePreCandidate: "pre-candidate", raft.StateCandidate: "candidate", raft.StateLeader: "leader",
-		}[n.role]
-	}
-	c.Nodes = append(c.Nodes, NodeState{c.now, id, role, n.Term, n.Vote, n.Commit, n.snapshot, entriesOf(n.log)})
+	c.Nodes = append(c.Nodes, NodeState{c.now, id, n.shownAs, n.Term, n.Vote, n.Commit, n.snapshot, entriesOf(n.log)})
 }
 
 func entriesOf(log []pb.Entry) []Entry {

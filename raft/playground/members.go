@@ -1,0 +1,102 @@
+// Membership changes in a history: what an operator does to add or remove a node, and what follows from it.
+
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"example.com/raftexample/raft"
+)
+
+// addition is the addition of a node that is not a member so far.
+type addition struct {
+	term      uint64 // in which the leader appended it; 0 before that
+	hasFailed bool
+}
+
+// leader returns the running leader with the highest term, or 0.
+func (w *simulation) leader() (leader uint64) {
+	for _, id := range w.story.IDs() {
+		if n := w.nodes[id]; !n.isDown && n.role == raft.StateLeader && (leader == 0 || n.Term > w.nodes[leader].Term) {
+			leader = id
+		}
+	}
+	return leader
+}
+
+// addNode starts a node with an empty log, and makes the leader add it.
+func (w *simulation) addNode(id uint64) {
+	w.additions[id] = addition{}
+	w.play(id, fmt.Sprint("restart ", id))
+	w.event(id, sentence{text: fmt.Sprintf("Node %d starts with an empty log. It is not a member until its addition is committed.", id)})
+	w.recordState(id)
+	w.process(id)
+	leader := w.leader()
+	if leader == 0 {
+		w.failAddition(id, "there is no leader")
+		return
+	}
+	w.additions[id] = addition{term: w.nodes[leader].Term}
+	w.do(leader, "change", fmt.Sprint("v", id))
+	if log := w.nodes[leader].log; !w.additions[id].hasFailed && len(log) > 0 && textOf(log[len(log)-1]) == "" {
+		w.failAddition(id, "an earlier membership change may still be in progress. The leader has appended an empty entry instead")
+	}
+}
+
+// resolveAdditions ends the additions that a node has just applied, and those that can no longer be committed. Terms
+// never decrease along a log, so an entry cannot be committed after an entry from a later term.
+func (w *simulation) resolveAdditions(applier uint64) {
+	for _, id := range w.story.IDs() {
+		switch a, ok := w.additions[id]; {
+		case !ok:
+		case slices.Contains(w.nodes[applier].voters, id):
+			delete(w.additions, id)
+			w.recordState(id)
+		case !a.hasFailed && a.term != 0 && len(w.committed) > 0 && w.committed[len(w.committed)-1].Term > a.term:
+			w.failAddition(id, "a new leader does not have that membership change in its log")
+		}
+	}
+}
+
+// failAddition shows and explains that a node will not become a member.
+func (w *simulation) failAddition(id uint64, reason string) {
+	w.additions[id] = addition{hasFailed: true}
+	w.event(id, sentence{text: fmt.Sprintf("Node %d was not added, because %s. The operator must retry.", id, reason)})
+	w.recordState(id)
+}
+
+// renewSnapshot makes a node take another snapshot if its last one lacks a member, as package storage does.
+func (w *simulation) renewSnapshot(id uint64) {
+	last := w.story.Node(id).Snapshot
+	for _, member := range w.nodes[id].voters {
+		if last.Index > 0 && !slices.Contains(last.ConfState.Voters, member) {
+			w.event(id, sentence{text: fmt.Sprintf("Node %d needs a new snapshot, because the last one does not list node %d, and a node accepts only a snapshot that lists it.", id, member)})
+			w.snapshot(id)
+			return
+		}
+	}
+}
+
+// removeNode makes the leader remove a member.
+func (w *simulation) removeNode(id uint64) {
+	switch leader := w.leader(); {
+	case leader == 0:
+		w.event(id, sentence{text: "There is no leader, so the membership cannot change."})
+	case slices.Equal(w.nodes[leader].voters, []uint64{id}):
+		w.event(id, sentence{text: fmt.Sprintf("Node %d is the last member, so it cannot be removed.", id)})
+	default:
+		w.do(leader, "change", fmt.Sprint("r", id))
+	}
+}
+
+// shutDown shuts down a removed node, as its operator would.
+func (w *simulation) shutDown(id uint64) {
+	if w.story.Node(id).RawNode != nil {
+		w.event(id, sentence{text: fmt.Sprintf("Node %d is no longer a member, so it is shut down.", id)})
+		w.play(id, fmt.Sprint("crash ", id))
+		w.recordState(id)
+		w.recordElectionDeadline(id)
+	}
+	w.Nodes = append(w.Nodes, NodeState{At: w.now, Node: id, Role: "gone"})
+}
