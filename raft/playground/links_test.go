@@ -163,6 +163,7 @@ func TestCompileErrorIsShownUntilRepaired(t *testing.T) {
 	edit("func (")
 	page := browser.Open(t, server.URL+"/#3/2@240")
 	page.Await("the error", namesFile)
+	page.Click("#text") // there is no picture, but a click must not throw an exception
 	edit("")
 	reloadPage(page)
 	page.Await("the link", showsLink+` && $("now").textContent == "240 ms"`)
