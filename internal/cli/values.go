@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"strings"
 
 	"example.com/raftexample/internal/member"
@@ -22,7 +23,7 @@ var listFlags = map[string]string{
 // parseChecked is like f.Parse, but it also rejects secrets, missing values and repeated lists.
 func parseChecked(f *flag.FlagSet, args []string) error {
 	for i, arg := range args {
-		if err := member.CheckNoSecret(arg); err != nil {
+		if err := member.CheckNoSecret(arg); err != nil && !isExistingPath(arg) {
 			return fmt.Errorf("argument %d is not accepted, because %w", i+1, err)
 		}
 	}
@@ -32,6 +33,16 @@ func parseChecked(f *flag.FlagSet, args []string) error {
 		}
 	})
 	return f.Parse(args)
+}
+
+// isExistingPath reports whether an argument, or the value in --flag=value, names a file or a directory. Such a text
+// is not a secret, even if it looks like one.
+func isExistingPath(arg string) bool {
+	if strings.HasPrefix(arg, "-") {
+		_, arg, _ = strings.Cut(arg, "=")
+	}
+	_, err := os.Stat(arg)
+	return err == nil
 }
 
 // checkedValue is the value of a flag that is not boolean.
