@@ -36,14 +36,7 @@ func reloadPage(page *browser.Page) {
 // Links behave the same on the served and on the exported playground.
 func TestLinksToThePage(t *testing.T) {
 	testenv.SkipIfQuick(t)
-	w, err := newBuilder()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(w.dir)
-	if _, err := w.program(); err != nil { // it takes longer than a browser waits
-		t.Fatal(err)
-	}
+	w := buildPlayground(t)
 	dir := t.TempDir()
 	if err := w.export(dir); err != nil {
 		t.Fatal(err)
