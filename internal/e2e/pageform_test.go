@@ -141,6 +141,7 @@ func TestLivePageShowsPendingWrite(t *testing.T) {
 	t.Parallel()
 	const broken = 0 // instead of a status
 	writes := make(chan chan<- int, 10)
+	var closed atomic.Int64
 	page := openFakeService(t, func(w http.ResponseWriter, req *http.Request) {
 		if req.Method != "PUT" {
 			return
@@ -160,6 +161,7 @@ func TestLivePageShowsPendingWrite(t *testing.T) {
 			w.WriteHeader(status)
 			fmt.Fprint(w, "the reason")
 		case <-req.Context().Done():
+			closed.Add(1)
 		}
 	})
 	received := func() chan<- int {
@@ -180,7 +182,7 @@ func TestLivePageShowsPendingWrite(t *testing.T) {
 	shows("204: a majority has stored the write of first as entry 7.")
 
 	submitForm(page, "late", "v")
-	late := received()
+	received()
 	shows("The write of late is pending.")
 	submitForm(page, "lost", "v")
 	lost := received()
@@ -188,8 +190,8 @@ func TestLivePageShowsPendingWrite(t *testing.T) {
 	page.Press("Enter") // does not repeat the pending write
 	lost <- http.StatusGatewayTimeout
 	shows("The write of lost got 504: the reason")
-	late <- http.StatusNoContent
-	page.Await("the late response", `performance.getEntriesByName(location + "late").length`)
+	testutil.WaitFor(t, "the page to close the earlier write's connection", func() bool { return closed.Load() == 1 })
+	awaitVisible(t, page, "#answer", "no longer waits for the earlier write of late")
 	page.Eval(`performance.clearResourceTimings()`, nil)
 	page.Await("a later poll", `performance.getEntriesByName(location + "-/cluster").length`)
 	shows("The write of lost got 504: the reason")
@@ -201,6 +203,29 @@ func TestLivePageShowsPendingWrite(t *testing.T) {
 	shows("The write of lost is pending.")
 	received() <- broken
 	shows("The write of lost got no response, so its outcome is unknown.")
+	if got := visibleText(page, "#answer"); strings.Contains(got, "earlier write") {
+		t.Errorf("no earlier write was pending, but the page shows %q", got)
+	}
+}
+
+// A browser has only six connections to a node. After more pending writes than that, the page still shows each new entry.
+func TestLivePageKeepsPollingDuringPendingWrites(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 3, "--tick", "2s") // so that the leader keeps leading for 20 s, and no write times out
+	c.MakeLeader(0)
+	page := browser.Open(t, c.URL(0, "/"))
+	c.Nodes[1].Kill()
+	c.Nodes[2].Kill()
+	for i := range 8 {
+		submitForm(page, fmt.Sprint("k", i), "v")
+		awaitVisible(t, page, "#entries", fmt.Sprintf("put k%d (1 byte), not committed", i))
+	}
+	const want = "The write of k7 is pending.\nThe page no longer waits for the earlier write of k6, so its outcome is unknown."
+	if got := visibleText(page, "#outcome"); got != want {
+		t.Errorf("the page shows %q, want %q", got, want)
+	}
+	awaitVisible(t, page, "#outlook", "1 of 3 voters respond")
 }
 
 // A double click writes once, even if the first click's write is complete before the second click. Single clicks write each time.
