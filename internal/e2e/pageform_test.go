@@ -228,6 +228,31 @@ func TestLivePageKeepsPollingDuringPendingWrites(t *testing.T) {
 	awaitVisible(t, page, "#outlook", "1 of 3 voters respond")
 }
 
+// The response links to its key, even if the list of keys ends before that key. The page tells how to read without a majority.
+func TestLivePageLinksToWrittenKey(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 3)
+	for i := range 8 {
+		testutil.Put(t, c.URL(0, fmt.Sprint("/k", i)), "v")
+	}
+	page := browser.Open(t, c.URL(0, "/"))
+	awaitVisible(t, page, "#story", "commit index") // so that the link no longer moves
+	submitForm(page, "zebra", "stripes")
+	awaitVisible(t, page, "#outcome a", "zebra")
+	page.Eval(`document.querySelector("#outcome a").focus()`, nil)
+	page.Press("Enter")
+	page.Await("the value", `document.body?.innerText == "stripes"`)
+
+	c.Nodes[1].Kill()
+	c.Nodes[2].Kill()
+	page = page.Tab(c.URL(0, "/"))
+	awaitVisible(t, page, "#outlook", "not a majority")
+	awaitVisible(t, page, "aside", "add ?stale")
+	page.Eval(`location = document.querySelector("#keys a").href + "?stale"`, nil)
+	page.Await("the stale value", `document.body?.innerText == "v"`)
+}
+
 // A double click writes once, even if the first click's write is complete before the second click. Single clicks write each time.
 func TestLivePageWritesOnceForDoubleClick(t *testing.T) {
 	testenv.SkipIfQuick(t)
@@ -356,7 +381,7 @@ func TestLivePageOfAnotherStateMachine(t *testing.T) {
 	testutil.WaitFor(t, "both kinds of list, and one more", func() bool { return lists.Load() > 2 })
 	page.Click("summary")
 	awaitVisible(t, page, "details", "lists the log entries")
-	if text := visibleText(page, "aside"); strings.Contains(text, "lists the keys") || strings.Contains(text, "node’s store") {
+	if text := visibleText(page, "aside"); strings.Contains(text, "lists the keys") || strings.Contains(text, "node’s store") || strings.Contains(text, "add ?stale") {
 		t.Errorf("the page describes a list of keys:\n%s", text)
 	}
 }
