@@ -318,6 +318,7 @@ func TestLivePageListsUnusualKeys(t *testing.T) {
 		}
 	}
 	awaitVisible(t, page, "#entries", "put a  b (1 byte)")
+	awaitVisible(t, page, "#entries", "put "+long[:40]+"… (1 byte)")
 
 	submitForm(page, long, long)
 	awaitVisible(t, page, "#answer", "stored the write of "+long[:40]+"… as entry")
@@ -338,6 +339,25 @@ func TestLivePageListsUnusualKeys(t *testing.T) {
 	page.Await("a link to the other keys", `document.querySelector("#keys a:nth-of-type(9)")?.innerText == "…"`)
 	page.Click("#keys a:nth-of-type(9)")
 	page.Await("the whole list", `document.body?.innerText.match(/"key":/g)?.length == 108`)
+}
+
+// A key with a right-to-left override does not reverse the rest of its entry's row.
+func TestLivePageIsolatesKeyInEntry(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 1)
+	testutil.Put(t, c.URL(0, "/"+url.PathEscape("a\u202ebc")), "v")
+	page := browser.Open(t, c.URL(0, "/"))
+	awaitVisible(t, page, "#entries p", "(1 byte)")
+	page.Await("the row to end with its last character", `(row => {
+		row.normalize(); // removes empty text nodes
+		let text = row, range = new Range();
+		while (text.lastChild) text = text.lastChild;
+		range.selectNodeContents(text);
+		const end = range.getBoundingClientRect().right;
+		range.setStart(text, text.length - 1);
+		return Math.abs(range.getBoundingClientRect().right - end) < 1;
+	})(document.querySelector("#entries p"))`)
 }
 
 // While a restarted node loads its data, its list fails. The page then does not repeat what the store contained before.
