@@ -253,6 +253,32 @@ func TestLivePageLinksToWrittenKey(t *testing.T) {
 	page.Await("the stale value", `document.body?.innerText == "v"`)
 }
 
+// In half of a laptop's screen, the logs, the form and its response are visible without scrolling, even with 12 entries and a
+// long story.
+func TestLivePageShowsFormWithLogs(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 3)
+	page := browser.Open(t, c.URL(0, "/"))
+	for i := range 12 {
+		c.MakeLeader(i % 3)
+		page.Await("the new term", fmt.Sprintf(`headline.innerText.match(/term (\d+)/)?.[1] >= %d`, statusOf(t, c, i%3).Term))
+	}
+	page.Await("a full story, and 12 entries", `story.scrollHeight > story.clientHeight && document.querySelectorAll("#entries p").length == 12`)
+	submitForm(page, "k", "v")
+	awaitVisible(t, page, "#outcome", "as entry")
+	for _, width := range []int{640, 720, 860, 960, 1024, 1280} {
+		page.Size(width, 680, false, false)
+		visible := ".cell, #write, #outcome"
+		if width >= 960 {
+			visible += ", #story"
+		}
+		page.Await(fmt.Sprintf("%s to be visible at a width of %d", visible, width), fmt.Sprintf(`innerWidth == %d &&
+			[...document.querySelectorAll(%q)].map(e => e.getBoundingClientRect()).every(r => r.bottom + scrollY <= innerHeight && r.right <= innerWidth)`, width, visible))
+		page.Await("the squares to fit their rows", `[...document.querySelectorAll(".log")].every(e => e.scrollWidth <= e.clientWidth)`)
+	}
+}
+
 // A double click writes once, even if the first click's write is complete before the second click. Single clicks write each time.
 func TestLivePageWritesOnceForDoubleClick(t *testing.T) {
 	testenv.SkipIfQuick(t)
