@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"os/exec"
 	"slices"
@@ -251,6 +252,37 @@ func TestLivePageLinksToWrittenKey(t *testing.T) {
 	awaitVisible(t, page, "aside", "add ?stale")
 	page.Eval(`location = document.querySelector("#keys a").href + "?stale"`, nil)
 	page.Await("the stale value", `document.body?.innerText == "v"`)
+}
+
+// Below a proxy's path, the page's requests, its links and its command all stay below that path.
+func TestLivePageWorksBelowProxyPath(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 1)
+	node := http.StripPrefix("/kv", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "127.0.0.1:" + c.Nodes[0].Port}))
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if !strings.HasPrefix(req.URL.Path, "/kv/") && req.URL.Path != "/favicon.ico" { // the browser requests an icon for a value
+			t.Errorf("the page requests %s", req.URL)
+		}
+		node.ServeHTTP(w, req)
+	}))
+	t.Cleanup(proxy.Close)
+	page := browser.Open(t, proxy.URL+"/kv/")
+	awaitVisible(t, page, "#headline", "Node 1 leads")
+	submitForm(page, "a/b c", "v")
+	awaitVisible(t, page, "#outcome a", "a/b c")
+	awaitVisible(t, page, "#keys a", "a/b c")
+	awaitVisible(t, page, "#entries", "put a/b c (1 byte)")
+	awaitVisible(t, page, "#try", "curl "+proxy.URL+"/kv/a/b%20c -XPUT")
+	var links []string
+	page.Eval(`[...document.links].map(a => a.href)`, &links)
+	for _, link := range links {
+		if got := testutil.Do("GET", link, ""); got.Status != http.StatusOK {
+			t.Errorf("the link to %s returns %d %s", link, got.Status, got.Body)
+		}
+	}
+	page.Eval(`document.querySelector("#outcome a").click()`, nil)
+	page.Await("the value", `location.pathname == "/kv/a/b%20c" && document.body?.innerText == "v"`)
 }
 
 // In half of a laptop's screen, the logs, the form and its response are visible without scrolling, even with 12 entries and a
