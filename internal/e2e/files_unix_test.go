@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -123,6 +124,33 @@ func TestNodeWithoutItsLogFileAcknowledgesNoWrites(t *testing.T) {
 				t.Errorf("after a restart, the node returns %q", got)
 			}
 			testutil.Put(t, key, "after")
+		})
+	}
+}
+
+// The open file still exists, but a restart reads the copy.
+func TestWriteIsNotAcknowledgedAfterSwapWithCopy(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	for name, path := range map[string]string{"the segment": "wal/0000000000000001.wal", "the log": "wal", "the data directory": "."} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, 1)
+			n, key := c.Nodes[0], c.URL(0, "/k")
+			testutil.Put(t, key, "before")
+			path, other := filepath.Join(n.Dir, path), t.TempDir()
+			if out, err := exec.Command("cp", "-R", path, other+"/copy").CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			if err := errors.Join(os.Rename(path, other+"/original"), os.Rename(other+"/copy", path)); err != nil {
+				t.Fatal(err)
+			}
+			if a := testutil.Do("PUT", key, "after"); a.Status != 504 && a.Status != 503 {
+				t.Errorf("a write returns %d %s", a.Status, a.Body)
+			}
+			if got := testutil.Get(t, key+"?stale"); got != "before" {
+				t.Errorf("the node returns %q", got)
+			}
 		})
 	}
 }
