@@ -31,6 +31,8 @@ func hint(req *http.Request, err error) string {
 	switch {
 	case errors.Is(err, linearizable.ErrNotConfirmed):
 		return unconfirmedHint(req)
+	case errors.Is(err, linearizable.ErrNoLeader) && path == "/-/members":
+		return "retry, or add ?stale to read a list that may be out of date"
 	case status != http.StatusNotFound && status != http.StatusMethodNotAllowed:
 		return ""
 	case strings.HasPrefix(path+"/", "/raft/"):
@@ -60,7 +62,7 @@ func escape(path string) string {
 // unconfirmedHint also names the disk and the load, because a read waits until this node has saved and applied the confirmed entries.
 func unconfirmedHint(req *http.Request) string {
 	advice := "this node may be unable to reach a majority, or its disk may not respond: retry, or ask another node"
-	if isRead(req) && !isReservedPath(req) {
+	if isRead(req) && (!isReservedPath(req) || req.URL.Path == "/-/members") {
 		advice += ", or add ?stale to read data that may be out of date"
 	}
 	return advice + "; this also happens while a node is still loading its data"
