@@ -3,14 +3,17 @@
 package e2e
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testutil"
@@ -151,5 +154,69 @@ func TestAbandonedWriteIsNotProposedAgain(t *testing.T) {
 		if got := testutil.Get(t, c.URL(1, "/"+key)); got != "new" {
 			t.Errorf("the key %s has the value %q, want the acknowledged one", key, got)
 		}
+	}
+}
+
+// An isolated node does not know whether the members have changed.
+func TestIsolatedNodeListsMembersOnlyWithStale(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c, separate := startPartitionable(t, 3)
+	c.MakeLeader(0)
+	before := testutil.Get(t, c.URL(0, "/-/members"))
+	separate(0)
+	checkRejected := func() {
+		t.Helper()
+		if a := testutil.Do("GET", c.URL(0, "/-/members"), ""); a.Status != 503 || !strings.Contains(a.Body, "?stale") {
+			t.Errorf("the isolated node returns %d %s, want 503 and the advice to add ?stale", a.Status, a.Body)
+		}
+	}
+	checkRejected() // usually while it is still the leader
+	testutil.WaitFor(t, "the node to step down", func() bool { return statusOf(t, c, 0).Leader == 0 })
+	c.change("POST", c.URL(1, "/-/members/9?learner"), "http://127.0.0.1:"+testutil.FreePorts(t, 1)[0])
+	checkRejected()
+	for query, want := range map[string]int{"stale": 200, "stale=false": 503, "stale=x": 400, "stale&stale": 400, "stale&x": 400} {
+		if a := testutil.Do("GET", c.URL(0, "/-/members?"+query), ""); a.Status != want || want == 200 && a.Body != before {
+			t.Errorf("with ?%s, the isolated node returns %d %s, want %d", query, a.Status, a.Body, want)
+		}
+	}
+	separate()
+	if got := testutil.Get(t, c.URL(0, "/-/members")); !strings.Contains(got, `"id":9`) {
+		t.Errorf("after the partition, the members are %s", got)
+	}
+}
+
+// A client that lists its prefix as docs/api.md says notices that its node is isolated. A learner starts no election,
+// so it sends no event. Its comment marks 15 seconds of silence.
+func TestEventsClientNoticesPartition(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	for name, node := range map[string]int{"leader": 0, "follower": 1, "learner": 3} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, separate := startPartitionable(t, 3)
+			c.MakeLeader(0)
+			c.Ready(c.AddLearner(0))
+			resp, err := (&http.Client{Timeout: time.Minute}).Get(c.URL(node, "/-/events"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer resp.Body.Close()
+			stream := bufio.NewScanner(resp.Body)
+			awaitMessage := func() {
+				for stream.Scan() && stream.Text() != "" { // an empty line ends an event or a comment
+				}
+				if err := stream.Err(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			awaitMessage()
+			testutil.Get(t, c.URL(node, "/?prefix="))
+			separate(node)
+			awaitMessage()
+			if a := testutil.Do("GET", c.URL(node, "/?prefix="), ""); a.Status != 503 {
+				t.Errorf("the list returns %d %s, want 503", a.Status, a.Body)
+			}
+		})
 	}
 }
