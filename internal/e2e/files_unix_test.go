@@ -137,19 +137,25 @@ func TestWriteIsNotAcknowledgedAfterSwapWithCopy(t *testing.T) {
 			t.Parallel()
 			c := Start(t, 1)
 			n, key := c.Nodes[0], c.URL(0, "/k")
-			testutil.Put(t, key, "before")
+			testutil.Put(t, key, "in the copy")
 			path, other := filepath.Join(n.Dir, path), t.TempDir()
 			if out, err := exec.Command("cp", "-R", path, other+"/copy").CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
+			testutil.Put(t, key, "not in the copy")
 			if err := errors.Join(os.Rename(path, other+"/original"), os.Rename(other+"/copy", path)); err != nil {
 				t.Fatal(err)
 			}
-			if a := testutil.Do("PUT", key, "after"); a.Status != 504 && a.Status != 503 {
+			if a := testutil.Do("PUT", c.URL(0, "/other"), "v"); a.Status != 504 && a.Status != 503 {
 				t.Errorf("a write returns %d %s", a.Status, a.Body)
 			}
-			if got := testutil.Get(t, key+"?stale"); got != "before" {
-				t.Errorf("the node returns %q", got)
+			n.Stop()
+			if err := errors.Join(os.Rename(path, other+"/copy"), os.Rename(other+"/original", path)); err != nil {
+				t.Fatal(err)
+			}
+			n.Start()
+			if got := testutil.Get(t, key); got != "not in the copy" {
+				t.Errorf("with the original, the node returns %q", got)
 			}
 		})
 	}
