@@ -65,8 +65,9 @@ type NodeState struct {
 
 // Entry is a log entry.
 type Entry struct {
-	Term uint64 `json:"term"`
-	Text string `json:"text"`
+	Term     uint64 `json:"term"`
+	Text     string `json:"text"`
+	IsChange bool   `json:"isChange,omitempty"` // whether it changes the membership
 }
 
 // Timeout is the period from the start of a node's election timeout until it expires.
@@ -172,8 +173,11 @@ func (c *recorder) work(id uint64, word string) (did bool) {
 	return true
 }
 
-func (c *recorder) event(id uint64, s sentence) {
-	c.Events = append(c.Events, Event{c.now, id, s.text, s.isBroken, s.file, s.function, c.ran[id].in(s.file)})
+func (c *recorder) event(id uint64, s sentence) { c.Events = append(c.Events, c.newEvent(id, s)) }
+
+// newEvent returns an event with the code that a node has run since it last did work.
+func (c *recorder) newEvent(id uint64, s sentence) Event {
+	return Event{c.now, id, s.text, s.isBroken, s.file, s.function, c.ran[id].in(s.file)}
 }
 
 // send records the messages that have just been sent, and returns them.
@@ -234,7 +238,7 @@ func (c *recorder) recordState(id uint64) {
 func entriesOf(log []pb.Entry) []Entry {
 	cells := []Entry{}
 	for _, e := range log {
-		cells = append(cells, Entry{e.Term, textOf(e)})
+		cells = append(cells, Entry{e.Term, textOf(e), e.Type != pb.EntryNormal})
 	}
 	return cells
 }
