@@ -38,14 +38,21 @@ func (w *simulation) addNode(id uint64) {
 		return
 	}
 	w.additions[id] = addition{term: w.nodes[leader].Term}
-	w.do(leader, "change", fmt.Sprint("v", id))
-	if log := w.nodes[leader].log; !w.additions[id].hasFailed && len(log) > 0 && textOf(log[len(log)-1]) == "" {
-		w.failAddition(id, "an earlier membership change may still be in progress. The leader has appended an empty entry instead")
+	if !w.proposeChange(leader, fmt.Sprint("v", id)) && !w.additions[id].hasFailed {
+		w.failAddition(id, changeInProgress)
 	}
 }
 
-// resolveAdditions ends the additions that a node has just applied, and those that can no longer be committed. Terms
-// never decrease along a log, so an entry cannot be committed after an entry from a later term.
+const changeInProgress = "an earlier membership change may still be in progress. The leader has appended an empty entry instead"
+
+// proposeChange proposes a membership change, such as "v4", and reports whether the leader has accepted it.
+func (w *simulation) proposeChange(leader uint64, change string) bool {
+	w.do(leader, "change", change)
+	log := w.nodes[leader].log
+	return len(log) == 0 || textOf(log[len(log)-1]) != "" // the log is empty if a snapshot already covers the change
+}
+
+// resolveAdditions ends the additions that a node has just applied, and those that can no longer be committed.
 func (w *simulation) resolveAdditions(applier uint64) {
 	for _, id := range w.story.IDs() {
 		switch a, ok := w.additions[id]; {
@@ -53,7 +60,7 @@ func (w *simulation) resolveAdditions(applier uint64) {
 		case slices.Contains(w.nodes[applier].voters, id):
 			delete(w.additions, id)
 			w.recordState(id)
-		case !a.hasFailed && a.term != 0 && len(w.committed) > 0 && w.committed[len(w.committed)-1].Term > a.term:
+		case !a.hasFailed && a.term != 0 && w.isSuperseded(a.term):
 			w.failAddition(id, "a new leader does not have that membership change in its log")
 		}
 	}
@@ -82,11 +89,11 @@ func (w *simulation) renewSnapshot(id uint64) {
 func (w *simulation) removeNode(id uint64) {
 	switch leader := w.leader(); {
 	case leader == 0:
-		w.event(id, sentence{text: "There is no leader, so the membership cannot change."})
+		w.event(id, sentence{text: fmt.Sprintf("Node %d was not removed, because there is no leader. The operator must retry.", id)})
 	case slices.Equal(w.nodes[leader].voters, []uint64{id}):
 		w.event(id, sentence{text: fmt.Sprintf("Node %d is the last member, so it cannot be removed.", id)})
-	default:
-		w.do(leader, "change", fmt.Sprint("r", id))
+	case !w.proposeChange(leader, fmt.Sprint("r", id)):
+		w.explainf(id, "Node %d was not removed, because %s. The operator must retry.", id, changeInProgress)
 	}
 }
 
@@ -97,6 +104,18 @@ func (w *simulation) shutDown(id uint64) {
 		w.play(id, fmt.Sprint("crash ", id))
 		w.recordState(id)
 		w.recordElectionDeadline(id)
+	} else if !w.isGone(id) {
+		w.explainf(id, "Node %d is no longer a member.", id)
 	}
 	w.Nodes = append(w.Nodes, NodeState{At: w.now, Node: id, Role: "gone"})
+}
+
+// isGone reports whether a node has been removed and shut down.
+func (w *simulation) isGone(id uint64) bool {
+	for _, n := range slices.Backward(w.Nodes) {
+		if n.Node == id {
+			return n.Role == "gone"
+		}
+	}
+	return false
 }

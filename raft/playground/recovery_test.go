@@ -26,13 +26,17 @@ func isShownAsMember(n NodeState) bool {
 	return !slices.Contains([]string{"gone", "joining", "not added"}, n.Role)
 }
 
-func isChange(e Entry) bool { return len(e.Text) == 2 } // such as "v4"; a write is one letter
+func isChange(e Entry) bool { return e.IsChange }
 
-// randomHistory returns a history whose last acts start all nodes and repair all links, and the time of these acts.
-func randomHistory(t *testing.T, rng *rand.Rand) (history string, at int) {
+// randomHistory returns a history, further acts that start all nodes and repair all links, and the time of these acts.
+func randomHistory(t *testing.T, rng *rand.Rand) (history, repair string, at int) {
 	size := 3 + 2*rng.IntN(2)
 	history, at = fmt.Sprintf("%d/%d", size, rng.IntN(1000)), 300
-	if rng.IntN(2) == 0 { // node 1 will need a snapshot
+	switch rng.IntN(5) {
+	case 0: // the leader of two members removes itself, and the other may miss the commit
+		size, at = 3, 525+rng.IntN(35)
+		history = fmt.Sprintf("3/2/300remove3/500remove2/%d%s", at, []string{"cut12", "stop1", "lose21", "write2"}[rng.IntN(4)])
+	case 1, 2: // node 1 will need a snapshot
 		history, at = history+"/300stop1/310write2", 450
 		for id := 2; id <= size; id++ {
 			history += fmt.Sprint("/450snap", id)
@@ -40,13 +44,13 @@ func randomHistory(t *testing.T, rng *rand.Rand) (history string, at int) {
 		history += "/450start1"
 	}
 	ids := uint64(size)
-	words := strings.Fields("write write write snap snap stop start start add add remove cut join lose read ask")
+	words := strings.Fields("write write write snap snap stop start start add add remove remove cut join lose read read ask")
 	for range 10 {
 		trace, word := mustTrace(t, history, at+150), words[rng.IntN(len(words))]
 		from := 1 + rng.Uint64N(ids)
 		to := 1 + (from+rng.Uint64N(ids-1))%ids
 		i := slices.IndexFunc(trace.Messages, func(m *Message) bool {
-			return m.Until > at && (m.Kind == "Snap" || slices.ContainsFunc(m.Log, isChange))
+			return m.Until > at && (m.Kind == "Snap" || strings.HasPrefix(m.Kind, "ReadIndex") || slices.ContainsFunc(m.Log, isChange))
 		})
 		if i >= 0 && rng.IntN(4) > 0 { // act while this message is in flight
 			m := trace.Messages[i]
@@ -71,17 +75,17 @@ func randomHistory(t *testing.T, rng *rand.Rand) (history string, at int) {
 	states, links := finalStates(mustTrace(t, history, at-1)), ""
 	for id := uint64(1); id <= ids; id++ {
 		if states[id].Role == "down" {
-			history += fmt.Sprintf("/%dstart%d", at, id)
+			repair += fmt.Sprintf("/%dstart%d", at, id)
 		}
 		for other := id + 1; other <= ids; other++ {
 			links += link(id, other)
 		}
 	}
-	return fmt.Sprintf("%s/%djoin%s", history, at, links), at
+	return history, fmt.Sprintf("%s/%djoin%s", repair, at, links), at
 }
 
 // checkMembers checks that the nodes have committed the same entries, and that the end of the trace shows the members
-// that result from these entries. size is the initial number of nodes.
+// that result from these entries, with a leader or the reason why there will be none. size is the initial number of nodes.
 func checkMembers(size int, trace *Trace) error {
 	if i := slices.IndexFunc(trace.Events, func(e Event) bool { return e.Broken }); i >= 0 {
 		return errors.New(trace.Events[i].Text)
@@ -107,39 +111,61 @@ func checkMembers(size int, trace *Trace) error {
 			delete(members, uint64(number(e.Text[1:])))
 		}
 	}
+	hasLeader := false
 	for id, n := range finalStates(trace) {
 		switch {
 		case isShownAsMember(n) != members[id] || n.Role == "joining":
 			return fmt.Errorf("node %d is shown as %q, but the members are %v", id, n.Role, slices.Sorted(maps.Keys(members)))
 		case (n.Role == "not added") != (findEvent(trace, fmt.Sprintf("Node %d was not added", id)) != nil):
 			return fmt.Errorf("node %d is shown as %q, but the events disagree", id, n.Role)
-		// If one of two members removes itself and is shut down, the other may never learn of that commit.
-		case members[id] && len(members) > 1 && n.Commit != uint64(len(log)):
+		case members[id] && !isDeadEnd(trace) && n.Commit != uint64(len(log)):
 			return fmt.Errorf("node %d has committed %d of %d entries", id, n.Commit, len(log))
 		}
+		hasLeader = hasLeader || n.Role == "leader"
+	}
+	if hasLeader == isDeadEnd(trace) || hasLeader && findEvent(trace, "never have a leader again") != nil {
+		return fmt.Errorf("there is a leader: %t, but the events disagree", hasLeader)
 	}
 	return nil
 }
 
+// longestWait is in milliseconds. Without pre-vote, an election can take many terms.
+const longestWait = 20_000
+
+// eventually returns a trace of a history that passes a check some time after the given moment.
+func eventually(t *testing.T, history string, at int, check func(*Trace) error) (trace *Trace) {
+	t.Helper()
+	var err error
+	for _, wait := range []int{700, 3000, longestWait} {
+		trace = mustTrace(t, history, at+wait)
+		if err = check(trace); err == nil {
+			return trace
+		}
+	}
+	t.Fatalf("%s@%d: %v", history, trace.Until, err)
+	return nil
+}
+
 // After any history, once all nodes run and all links work, the page shows exactly the members, and each of them has
-// the whole committed log. For every other new node, the page says that it was not added.
+// the whole committed log, unless the page explains a dead end. For every other new node, the page says that it was not
+// added. Every act has its outcome. Without these repairs, every act has its outcome or a reason to wait.
 func TestMembersAgreeAfterRandomHistories(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	seen := map[string]int{}
 	isMissing := func(what string) bool { return seen[what] == 0 }
-	cases := []string{"lost snapshot", "snapshot for a new node", "lost membership change", "not added", "gone"}
-	for i := 0; i < testenv.Pick(20, 300) || i < 300 && slices.ContainsFunc(cases, isMissing); i++ {
-		history, repaired := randomHistory(t, rng)
-		var trace *Trace
-		var err error
-		for _, wait := range []int{700, 3000, 20_000} { // without pre-vote, an election can take many terms
-			trace = mustTrace(t, history, repaired+wait)
-			if err = checkMembers(number(history[:1]), trace); err == nil {
-				break
+	cases := []string{"lost snapshot", "snapshot for a new node", "lost membership change", "not added", "gone", "dead end"}
+	for i := 0; i < testenv.Pick(20, 300) || i < 1000 && slices.ContainsFunc(cases, isMissing); i++ {
+		history, repair, at := randomHistory(t, rng)
+		eventually(t, history, at, func(trace *Trace) error { return checkOutcomes(history, trace, true) })
+		history += repair
+		trace := eventually(t, history, at, func(trace *Trace) error {
+			if trace.Until >= at+longestWait && findEvent(trace, "must start more elections to catch up") != nil {
+				return checkOutcomes(history, trace, true) // only chance decides when the candidate catches up
 			}
-		}
-		if err != nil {
-			t.Fatalf("%s@%d: %v", history, trace.Until, err)
+			return errors.Join(checkMembers(number(history[:1]), trace), checkOutcomes(history, trace, isDeadEnd(trace)))
+		})
+		if isDeadEnd(trace) {
+			seen["dead end"]++
 		}
 		for _, n := range finalStates(trace) {
 			seen[n.Role]++
