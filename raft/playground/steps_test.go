@@ -1,0 +1,149 @@
+//go:build !js
+
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"example.com/raftexample/internal/testutil/browser"
+)
+
+// click clicks on a control once the page has its final layout.
+func click(page *browser.Page, selector string) {
+	page.Await("the final layout", "hasTrace() && !document.getAnimations().length")
+	page.Eval("showCode(shown)", nil)
+	page.Click(selector)
+}
+
+// A stop plays its history to its end, wherever the visitor has moved in time before.
+func testStopAfterMovement(t *testing.T, page *browser.Page) {
+	page.Eval(`$("speed").append(new Option("", 30, true, true)); go(1)`, nil) // the first movement shows the controls
+	for name, move := range map[string]func(){
+		"a step back":    func() { click(page, "#back") },
+		"a step forward": func() { click(page, "#next") },
+		"the left key":   func() { page.Press("ArrowLeft") },
+		"the slider":     func() { page.Eval(`$("time").value = 265; $("time").dispatchEvent(new Event("input"))`, nil) },
+		"a reload": func() {
+			click(page, "#back")
+			page.Await("the address", `location.hash.includes("@")`)
+			reloadPage(page)
+			page.Await("the trace", isLoaded)
+			page.Eval(`$("speed").append(new Option("", 30, true, true)); goal = tour.stops[stop].until`, nil) // a reload does not keep the pause
+		},
+	} {
+		for i, event := range map[int]string{1: "A majority has stored “a”", 2: "Node 1 crashes"} {
+			page.Eval(fmt.Sprintf("visit(%d)", i), nil)
+			move()
+			page.Await(name, fmt.Sprintf("moment != %d", tour[i].From))
+			click(page, "#play")
+			page.Await(fmt.Sprintf("%q after %s", event, name),
+				fmt.Sprintf(`!playing && $("offer").innerText.includes("Next") && $("events").innerText.includes(%q)`, event))
+		}
+	}
+
+	// Undoing the visitor's act restores the stop, but undoing the stop's own act removes that act.
+	page.Eval(`visit(1).then(() => { act("stop3"); pause(); })`, nil)
+	page.Await("the crash", `trace.name == "3/2/261stop3"`)
+	click(page, "#undo")
+	page.Await("the beginning of the stop", `location.hash == "#stop=write" && $("undo").hidden && !$("offer").hidden`)
+	page.Eval("go(300)", nil)
+	click(page, "#undo")
+	page.Await("a history without the write", `location.hash == "#3/2@269"`)
+}
+
+// A new act drops all later ones, even one that follows a millisecond later.
+func testActDropsLaterActs(t *testing.T, page *browser.Page) {
+	page.Eval(`var realAct = act; act = what => { realAct(what); pause(); }`, nil) // however slow the machine is
+	choose := func(node, what string) func() {
+		return func() {
+			click(page, "#node"+node)
+			page.Click("#" + what)
+		}
+	}
+	add := func() { click(page, "#add") }
+	for _, tt := range []struct {
+		first, second, third func()
+		both, want           string
+	}{
+		{choose("1", "write"), choose("2", "stop"), choose("1", "write"), "3/2/261write1/262stop2", "3/2/261write1/262write1"},
+		{choose("3", "stop"), add, add, "3/2/261stop3/262add4", "3/2/261stop3/262add4"},
+	} {
+		page.Eval("visit(1)", nil)
+		tt.first()
+		tt.second()
+		page.Await("two acts", fmt.Sprintf("trace.name == %q && moment == 262", tt.both))
+		click(page, "#back")
+		page.Await("the first act", "Math.floor(moment) == 261")
+		tt.third()
+		page.Await(tt.want, fmt.Sprintf(`name == %q && moment == 262 && hasTrace() && !failure && location.hash.startsWith("#" + name + "@262")`, tt.want))
+	}
+}
+
+// Every step of every stop and story shows the function that its heading names, with lines that ran.
+func testCodeBelongsToHeading(t *testing.T, page *browser.Page) {
+	page.Eval(`async function checkCode(change) {
+		const faults = [];
+		await load({ without: "", moment: 0, ...change });
+		const steps = trace.events.filter(e => e.file);
+		for (const e of steps) {
+			await showCode(shown = e);
+			const heading = $("where").textContent.split(" ")[1], [, declared] = $("lines").firstChild.textContent.match(/^func (?:\(.*?\) )?(\w+)/);
+			if ($("code").hidden || heading != e.function || declared != heading || !$("lines").querySelector(".ran")) faults.push(e.text + " " + heading + ": " + declared);
+		}
+		return steps.length ? faults : ["no steps"];
+	}`, nil)
+	var places []string
+	page.Eval(`[
+		...tour.stops.flatMap(s => ["", ...s.rule < 0 ? [] : ["" + s.rule]].map(without => ({ name: s.show, without }))),
+		...tour.stories.map(name => ({ name })),
+		{ name: "3/2/10write1/20ask1/21write1/300add4/301ask4" }, // rejected acts
+	].map(place => JSON.stringify(place))`, &places)
+	if len(places) < len(tour)+len(scripts(t)) {
+		t.Fatalf("only %d stops and stories", len(places))
+	}
+	for _, place := range places {
+		var faults []string
+		if page.Eval("checkCode("+place+")", &faults); len(faults) > 0 {
+			t.Errorf("%s: the code is wrong or unmarked at\n%s", place, strings.Join(faults, "\n"))
+		}
+	}
+	for history, want := range map[string]string{"3/2/10write1": "if r.lead == None", "3/2/10ask1/10write1": "case pb.MsgProp:"} {
+		var marked string
+		page.Eval(fmt.Sprintf(`load({ name: %q, moment: 10.5 }).then(() => showCode(shown))
+			.then(() => [...$("lines").querySelectorAll(".ran")].map(e => e.textContent).join("\n"))`, history), &marked)
+		if !strings.Contains(marked, want) || !strings.Contains(marked, "return ErrProposalDropped") {
+			t.Errorf("%s: the rejected write marks the lines\n%s", history, marked)
+		}
+	}
+}
+
+// The legend explains each special cell, but only while the logs contain one.
+func testLegend(t *testing.T, page *browser.Page) {
+	for _, tt := range []struct{ place, cell, legend string }{
+		{`{ name: "3/2/270write1", moment: 400 }`, "a", ""},
+		{`{ name: "3/2/270add4", moment: 400 }`, "+4", "+4"},
+		{`{ name: "3/2/270remove3", moment: 400 }`, "−3", "+4"},
+		{`{ name: "3/2/270write1/400snap1", moment: 400 }`, "1–2", "1–5"},
+		{`{ name: "09_joint_crashes", moment: 1e6 }`, "+4 −3", "+4 leave"},
+	} {
+		var got struct{ Rows, Legend string }
+		page.Eval(`load(`+tt.place+`).then(() => ({ rows: $("rows").innerText,
+			legend: ["+4", "1–5", "leave"].filter(cell => document.querySelector("#logs p").innerText.includes(cell)).join(" ") }))`, &got)
+		if !strings.Contains(got.Rows, tt.cell) || got.Legend != tt.legend {
+			t.Errorf("%s: the legend explains %q, want %q, and the cell %q in\n%s", tt.place, got.Legend, tt.legend, tt.cell, got.Rows)
+		}
+	}
+}
+
+// The page says why it cannot add an eighth node, and why it cannot act after the last moment.
+func testLimits(t *testing.T, page *browser.Page) {
+	page.Eval(`load({ name: "3/2/1add4/2add5/3add6/4add7", moment: 4 })`, nil)
+	page.Await("the reason", `$("add").disabled && $("add").innerText.includes("7 node IDs")`)
+	click(page, "#undo")
+	page.Await("a free ID", `!$("add").disabled && $("add").innerText == "Add a node"`)
+	page.Eval(fmt.Sprintf(`load({ name: "3/2/1stop1/2stop2/3stop3", moment: %d })`, maxDuration), nil)
+	click(page, "#add")
+	page.Await("the end of time", `$("text").innerText.includes("ends after 60 s") && !name.includes("add")`)
+}
