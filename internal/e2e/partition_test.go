@@ -187,7 +187,7 @@ func TestIsolatedNodeListsMembersOnlyWithStale(t *testing.T) {
 }
 
 // A client that lists its prefix as docs/api.md says notices that its node is isolated. A learner starts no election,
-// so it sends no event. Its comment marks 15 seconds of silence.
+// so it sends no event.
 func TestEventsClientNoticesPartition(t *testing.T) {
 	testenv.SkipIfQuick(t)
 	t.Parallel()
@@ -203,17 +203,20 @@ func TestEventsClientNoticesPartition(t *testing.T) {
 			}
 			defer resp.Body.Close()
 			stream := bufio.NewScanner(resp.Body)
-			awaitMessage := func() {
-				for stream.Scan() && stream.Text() != "" { // an empty line ends an event or a comment
+			awaitLine := func(text string) {
+				for stream.Scan() {
+					if strings.Contains(stream.Text(), text) {
+						return
+					}
 				}
-				if err := stream.Err(); err != nil {
-					t.Fatal(err)
-				}
+				t.Fatalf("the stream ends without %q: %v", text, stream.Err())
 			}
-			awaitMessage()
+			awaitLine("") // the node has subscribed this client
 			testutil.Get(t, c.URL(node, "/?prefix="))
 			separate(node)
-			awaitMessage()
+			if name != "learner" { // whose client lists the keys after 15 s of silence
+				awaitLine(`"leader":0`)
+			}
 			if a := testutil.Do("GET", c.URL(node, "/?prefix="), ""); a.Status != 503 {
 				t.Errorf("the list returns %d %s, want 503", a.Status, a.Body)
 			}
