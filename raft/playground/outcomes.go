@@ -103,7 +103,7 @@ func (w *simulation) isSuperseded(term uint64) bool {
 	return len(w.committed) > 0 && w.committed[len(w.committed)-1].Term > term
 }
 
-// followEntry describes an entry that is lost, or that has a new reason to wait. It reports whether the outcome is certain.
+// followEntry describes an entry that is lost, or that has a new reason to wait. It reports whether nothing is left to describe.
 func (w *simulation) followEntry(e *pendingEntry) (isOver bool) {
 	reason := ""
 	switch {
@@ -151,6 +151,10 @@ func (w *simulation) followRead(r *pendingRead) (isOver bool) {
 		loss = fmt.Sprintf("node %d ignores the response of a node that it no longer follows", m.To)
 	case !w.leads(r.holder, r.term): // a leader keeps its pending reads only in memory, and only for its term
 		loss = formerLeader(r.holder, w.nodes[r.holder].isDown)
+	case len(w.nodes[r.holder].voters) == 1: // only the response to a heartbeat completes a read that has begun
+		w.explainf(r.holder, "The read at node %d is pending, because node %d has become the only member, but still waits for a response to its heartbeats. "+
+			"The client must retry.", r.node, r.holder)
+		return true
 	default:
 		mustWait := !w.hasQuorum(r.holder)
 		if mustWait && !r.isWaiting {

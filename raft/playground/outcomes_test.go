@@ -41,7 +41,7 @@ func checkOutcomes(history string, trace *Trace, mayWait bool) error {
 			outcome = fmt.Sprintf(committed+`|(rejects|cannot accept) %[1]s|^%[1]s (is lost|can no longer)`, name)
 		case "read":
 			name = fmt.Sprint("The read at node ", id)
-			outcome = fmt.Sprintf(`^Node %d (may answer the|answers the|.*cannot answer a) read|node %[1]d is still the leader, so it may answer|^%s is lost`, id, name)
+			outcome = fmt.Sprintf(`^Node %d (may answer the|answers the|.*cannot answer a) read|node %[1]d is still the leader, so it may answer|^%s is .*must retry`, id, name)
 		case "add":
 			name = fmt.Sprint("[Tt]he membership change that adds node ", id)
 			outcome = fmt.Sprintf(committed+`|^Node %[2]d was not added`, name, id)
@@ -99,6 +99,7 @@ func TestActsAreExplained(t *testing.T) {
 		"read at a crashed leader":    {"3/2/300read2/301stop2", "The read at node 2 is lost, because node 2 is down"},
 		"read without a quorum":       {"3/2/270cut1223/300read2", "The read at node 2 is pending, because node 2 cannot get responses from a majority"},
 		"read with a late response":   {"3/2/300read1/365ask1", "The read at node 1 is lost, because node 1 ignores the response"},
+		"read at the last member":     {"3/2/270remove3/400remove1/420read2", "The read at node 2 is pending, because node 2 has become the only member"},
 		"read at a crashed node":      {"3/2/300stop1/310read1", "Node 1 is down, so it cannot answer a read"},
 		"election at a new node":      {"3/2/270add4/271ask4", "Node 4 does not start an election, because it does not count itself as a member"},
 		"election at the leader":      {"3/2/270ask2", "Node 2 does not start an election, because it is the leader"},
