@@ -150,3 +150,30 @@ func TestDeadEndIsExplained(t *testing.T) {
 		}
 	}
 }
+
+// Only a story can delay a message for a whole election.
+func TestRejectionFromEarlierTermIsExplained(t *testing.T) {
+	trace := traceScript(`nodes 3
+campaign 1
+settle
+propose 1 a
+handle 1
+lose 1->3
+propose 1 b
+handle 1
+deliver 1->3
+handle 3
+crash 1
+restart 1
+campaign 1
+handle 1
+deliver 1->2
+handle 2
+deliver 2->1
+handle 1
+deliver 3->1
+handle 1`)
+	if findEvent(trace, "Node 1 ignores the rejection from node 3, because term 1 is over") == nil {
+		t.Errorf("no event explains the ignored rejection: %v", trace.Events)
+	}
+}
