@@ -1,5 +1,7 @@
 //go:build !js
 
+// What the page shows at each step, in a browser. TestPageDetails runs these tests.
+
 package main
 
 import (
