@@ -108,6 +108,23 @@ func TestStoredEntriesLeaveTheTail(t *testing.T) {
 	}
 }
 
+// If a long tail moved to a new array after each stored MiB, storing it would take quadratic time.
+func TestLongTailMovesRarely(t *testing.T) {
+	u := unstable{offset: 1, inProgress: 1, logger: discardLogger}
+	const n = 10_000
+	u.truncateAndAppend(1, slices.Repeat([]pb.Entry{{Term: 1, Data: make([]byte, 64<<10)}}, n))
+	copied := 0
+	for i := range uint64(n - 1) {
+		next := &u.entries[1]
+		if u.stableTo(entryID{term: 1, index: i + 1}); &u.entries[0] != next {
+			copied += len(u.entries)
+		}
+	}
+	if copied > 64*n { // one for each KiB of payload
+		t.Errorf("the tail has copied %d entries to store %d", copied, n)
+	}
+}
+
 // The tail may contain many megabytes for a short time. When its entries are stored, their memory
 // can be freed, whether or not the tail is empty, and slices that were handed out stay valid.
 func TestStoredEntriesAreFreed(t *testing.T) {
