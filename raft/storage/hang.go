@@ -4,12 +4,8 @@ package storage
 
 import (
 	"cmp"
-	"errors"
 	"sync/atomic"
 	"time"
-
-	pb "example.com/raftexample/raft/raftpb"
-	"example.com/raftexample/raft/vfs"
 )
 
 // defaultHangTimeout is the default for Options.HangTimeout.
@@ -19,17 +15,6 @@ const defaultHangTimeout = 2 * time.Second
 // waits for the removal of replaced files, this wait counts as a write. IsHanging may be called from any goroutine.
 func (s *Storage) IsHanging() bool {
 	return max(s.logCall.elapsed(), s.snapshotCall.elapsed()) > cmp.Or(s.options.HangTimeout, defaultHangTimeout)
-}
-
-// saveToLog calls the log's Save, and records what IsHanging and IsDirMissing need.
-func (s *Storage) saveToLog(hard pb.HardState, entries []pb.Entry, marker pb.SnapshotMetadata, sync bool) error {
-	s.logCall.start()
-	defer s.logCall.stop()
-	err := s.log.Save(hard, entries, marker, sync)
-	if errors.Is(err, vfs.ErrUnlinked) && !s.logMissing.Swap(true) {
-		s.options.Logger.Error("the log may lack acknowledged entries after a restart: save this member's data before you stop it", "err", err)
-	}
-	return err
 }
 
 // stopwatch measures the call that is in progress.
