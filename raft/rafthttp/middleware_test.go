@@ -75,7 +75,7 @@ func TestStreamOutlivesTheWriteTimeout(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, value := range map[string]string{
-			headerCluster: FormatID(testCluster), headerFrom: "2", headerTo: "1", headerIncarnation: FormatID(7),
+			headerCluster: FormatID(testCluster), headerFrom: "2", headerTo: "1", headerIncarnation: FormatID(7), headerStream: "1",
 		} {
 			req.Header.Set(name, value)
 		}

@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// headerStream is the ID of a stream. A stream without it is accepted, because a peer may not have been upgraded yet.
+// headerStream is the ID of a stream.
 const headerStream = "Raft-Stream"
 
 // maxEndedStreams is the number of ended streams whose IDs a node remembers. A peer whose streams fail all the time

@@ -68,19 +68,13 @@ func TestRepeatedStreamIsRejected(t *testing.T) {
 	}
 }
 
-// A peer that has not been upgraded sends no IDs.
-func TestStreamIDIsOptional(t *testing.T) {
+func TestStreamNeedsID(t *testing.T) {
 	h := newHosts(t, 1)[0]
-	for _, tt := range []struct {
-		header map[string]string
-		status int
-	}{{nil, 204}, {nil, 204}, {map[string]string{headerStream: "xyz"}, 400}} {
-		if status, text := post(t, h, "/raft", tt.header, encoded(proposal(2, 1, "x"))); status != tt.status {
-			t.Errorf("%v: status %d, %s; want %d", tt.header, status, text, tt.status)
+	for _, id := range []string{"", "xyz"} {
+		status, text := post(t, h, "/raft", map[string]string{headerStream: id}, encoded(proposal(2, 1, "x")))
+		if status != http.StatusBadRequest || len(h.raft.messages) > 0 {
+			t.Errorf("with the ID %q: status %d, %s, and %d proposals reached Raft", id, status, text, len(h.raft.messages))
 		}
-	}
-	if n := len(h.raft.messages); n != 2 {
-		t.Errorf("%d proposals reached Raft, want 2", n)
 	}
 }
 
