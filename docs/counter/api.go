@@ -30,10 +30,7 @@ func (n *node) addRoutes(mux *http.ServeMux) {
 		}
 	})
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		err := n.clients.Read(context.Background()) // has its own timeout
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		answer(w, n.state.Sum, err)
+		n.serveRead(w, func() string { return fmt.Sprint(n.state.Sum) })
 	})
 }
 
