@@ -164,16 +164,18 @@ func BenchmarkHeartbeats(b *testing.B) {
 	}
 }
 
-// One operation is a read, at the leader or at a follower.
+// One operation is a read, or a burst of reads, at the leader or at a follower.
 func BenchmarkReadIndex(b *testing.B) {
-	for at, name := range []string{"leader", "follower"} {
+	for i, name := range []string{"leader", "follower", "leader/pending=30000", "follower/pending=30000"} {
 		b.Run(name, func(b *testing.B) {
-			c := newCluster(3)
+			c, at, pending := newCluster(3), i%2, []int{1, 30_000}[i/2]
 			for b.Loop() {
 				before := c.reads
-				c.nodes[at].ReadIndex(binary.BigEndian.AppendUint64(nil, uint64(before)))
+				for read := range pending {
+					c.nodes[at].ReadIndex(binary.BigEndian.AppendUint64(nil, uint64(before+read)))
+				}
 				c.settle()
-				if c.reads != before+1 {
+				if c.reads != before+pending {
 					b.Fatalf("%d reads answered", c.reads-before)
 				}
 			}
