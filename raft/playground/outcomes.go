@@ -212,3 +212,17 @@ func (w *simulation) explainStaleCandidate(m *Message) {
 			"It does not count node %[2]d as a member, so it never sends this term there. Node %[2]d must start more elections to catch up.", m.To, m.From, voter.Term)
 	}
 }
+
+// explainIgnoredLeader explains an ignored heartbeat, once in each term, if the member sends no vote requests to the leader.
+// Without pre-vote and check quorum, only these requests would carry the member's later term there.
+func (w *simulation) explainIgnoredLeader(m *Message) {
+	n := w.nodes[m.To]
+	sendsRequests := slices.Contains(n.voters, m.To) && slices.Contains(n.voters, m.From)
+	if n.Term <= m.Term || sendsRequests || !w.leads(m.From, m.Term) || w.ignoredIn[m.To] == n.Term {
+		return
+	}
+	w.ignoredIn[m.To] = n.Term
+	w.explain(m.To, sentence{fmt.Sprintf("Node %d ignores the heartbeats from node %d, because it is already in term %d. "+
+		"Its member list is stale, so it sends no vote request that would make this leader step down. "+
+		"Pre-vote or check quorum prevents this, because a node then responds with its term. Both are off here.", m.To, m.From, n.Term), "step.go", "handleStaleTerm", false})
+}

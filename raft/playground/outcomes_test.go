@@ -151,6 +151,22 @@ func TestDeadEndIsExplained(t *testing.T) {
 	}
 }
 
+// A member that sends no vote requests to the leader cannot make it step down. Only then does it need an explanation, which
+// is repeated in each term, because the page lists only the last events.
+func TestIgnoredLeaderIsExplained(t *testing.T) {
+	for history, want := range map[string]bool{
+		"3/2/241cut12/242cut13/454add4/794remove2/1500remove3/1987write4":                                  true,
+		"3/2/300cut1213/400add4/401cut14/700add5/701cut15/1000remove3/1300remove2/2000join1415/2500write4": true,
+		"3/2/300cut1213/4000join1213": false, // the next election of node 1 reaches the leader
+	} {
+		trace := mustTrace(t, history, 5000)
+		got := countEvents(trace, 4000, "^Node 1 ignores the heartbeats from node .*Pre-vote or check quorum")
+		if elections := countEvents(trace, 4000, "^Node 1 did not win"); (got > 0) != want || got > elections+1 {
+			t.Errorf("%s: %d explanations for %d elections, want any: %t", history, got, elections, want)
+		}
+	}
+}
+
 // Only a story can delay a message for a whole election.
 func TestRejectionFromEarlierTermIsExplained(t *testing.T) {
 	trace := traceScript(`nodes 3

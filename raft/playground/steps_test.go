@@ -55,6 +55,40 @@ func testStopAfterMovement(t *testing.T, page *browser.Page) {
 	page.Await("a history without the write", `location.hash == "#3/2@269"`)
 }
 
+// A step stops at an event that lies just beyond the loaded trace.
+func testStepAtEndOfTrace(t *testing.T, page *browser.Page) {
+	page.Eval(`load({ name: "3/2/270write1/3020stop2", moment: 450 }).then(() => go(2950))`, nil)
+	page.Await("a trace that ends before the crash", "trace.until == 3000")
+	click(page, "#next")
+	page.Await("the crash", `moment == 3020 && shown.text == "Node 2 crashes."`)
+}
+
+// The second click on the large Play button does not break the link below it, but a later click does.
+func testDoubleClick(t *testing.T, page *browser.Page) {
+	page.Eval(`$("speed").append(new Option("", 1e-6, true, true)); go(1); visit(11)`, nil) // so that no message covers the link
+	page.Await("the final layout", "!document.getAnimations().length")
+	page.DoubleClick("#offer", func() { page.Await("the button to disappear", `$("offer").hidden`) })
+	var isUnchanged bool
+	if page.Eval(`playing && name == tour.stops[11].show && !document.activeElement.matches(".link")`, &isUnchanged); !isUnchanged {
+		t.Error("the second click has paused the stop, changed its history, or focused a link")
+	}
+	page.Click("#link13")
+	page.Await("a broken link", `name.endsWith("cut13")`)
+}
+
+// Each rule names the stop where it matters. Without the rule, the first violation there shows the changed line.
+func testRules(t *testing.T, page *browser.Page) {
+	page.Click("#rules summary")
+	for i, stop := range tour {
+		if stop.Rule < 0 {
+			continue
+		}
+		page.Await("the stop of the rule", fmt.Sprintf(`$("rules").innerText.includes(%q)`, fmt.Sprintf("%s (matters at stop %d)", switchableRules[stop.Rule].Name, i+1)))
+		page.Eval(fmt.Sprintf(`load({ name: %q, without: "%d" }).then(() => showCode(shown = trace.events.find(e => e.broken)))`, stop.Show, stop.Rule), nil)
+		page.Await("the changed line of "+stop.Title, `$("lines").querySelector(".ran.bad")`)
+	}
+}
+
 // A new act drops all later ones, even one that follows a millisecond later.
 func testActDropsLaterActs(t *testing.T, page *browser.Page) {
 	page.Eval(`var realAct = act; act = what => { realAct(what); pause(); }`, nil) // however slow the machine is
