@@ -252,21 +252,19 @@ func TestMinimalRejectsLogOfAnotherCluster(t *testing.T) {
 	}
 }
 
-// A comma at the end of --cluster would add a voter that never runs. Earlier versions accepted it, so their logs must still open.
-func TestMinimalRejectsEmptyURLOnlyForNewCluster(t *testing.T) {
+// A comma at the end of --cluster would add a voter that never runs. The log contains no URLs, so any URL corrects the list.
+func TestMinimalRejectsEmptyURL(t *testing.T) {
 	e := newExample(t, "minimal", 3)
-	third := e.peers[2]
-	e.peers[2] = ""
-	e.start(0)
-	if p, want := e.nodes[0], `member 3 in --cluster is ""`; p.Exit() != 1 || !strings.Contains(p.Output(), want) {
-		t.Errorf("want exit status 1 and %q", want)
-	}
-	e.peers[2] = third
 	e.start(0, 1)
 	e.expect("PUT", 0, "/k", "v", 204, "")
-	e.peers[2] = "" // the log contains no URLs, so it is the same as if the cluster had been created with this list
-	e.restart(0, 1)
-	e.expect("GET", 1, "/k", "", 200, "v")
+	e.peers[2] = ""
+	e.restart(0)
+	if p, want := e.nodes[0], "URLs of the form"; p.Exit() != 2 || !strings.Contains(p.Output(), want) {
+		t.Errorf("want exit status 2 and %q", want)
+	}
+	e.peers[2] = loopback + testutil.FreePorts(t, 1)[0]
+	e.start(0)
+	e.expect("GET", 0, "/k", "", 200, "v")
 }
 
 func TestMinimalReportsDifferentClusterFlags(t *testing.T) {
@@ -313,4 +311,27 @@ func TestMinimalPageWorks(t *testing.T) {
 	}
 	term.curl(command{line: "curl http://127.0.0.1:32380/my-key", prints: "foo"})
 	term.interrupt()
+}
+
+// Node 3 starts late, which must not count as a loss.
+func TestWipedMinimalNodeDoesNotStart(t *testing.T) {
+	t.Parallel()
+	for name, lost := range map[string]string{"the directory": "", "the log": "*.wal"} {
+		t.Run(name, func(t *testing.T) {
+			e := newExample(t, "minimal", 3)
+			e.start(0)
+			testutil.WaitFor(t, "a campaign", func() bool { return strings.Contains(e.nodes[0].Output(), "candidate") })
+			e.start(1)
+			e.expect("PUT", 0, "/k", "old", 204, "")
+			e.start(2)
+			e.expect("GET", 2, "/k", "", 200, "old")
+			leader, wiped, stale := e.wipeNodeWithWrite(lost, func(node int) { e.expect("PUT", node, "/k", "new", 204, "") })
+			e.start(wiped, stale)
+			if p, want := e.nodes[wiped], "has no log"; p.Exit() != 1 || !strings.Contains(p.Output(), want) {
+				t.Errorf("want exit status 1 and %q", want)
+			}
+			e.start(leader)
+			e.expect("GET", stale, "/k", "", 200, "new")
+		})
+	}
 }

@@ -224,17 +224,21 @@ func TestExamplesForbidCaching(t *testing.T) {
 func TestExamplesKeepTheirDataPrivate(t *testing.T) {
 	forBothExamples(t, func(t *testing.T, e *example, _, path, want string) {
 		dir := filepath.Join(e.dir, filepath.Base(e.program)+"-1")
-		if err := os.Chmod(dir, 0o750); err != nil { // an existing directory is restricted, too
+		logs, err := filepath.Glob(filepath.Join(dir, map[string]string{"/k": ".", "/": "wal"}[path], "*.wal"))
+		if err != nil || len(logs) != 1 {
+			t.Fatalf("the log files are %q, %v", logs, err)
+		}
+		if err := os.Chmod(logs[0], 0o644); err != nil { // a file from a backup is restricted, too
 			t.Fatal(err)
 		}
 		e.restart(0)
 		e.expect("GET", 0, path, "", 200, want)
-		info, err := os.Stat(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if runtime.GOOS != "windows" && info.Mode().Perm() != 0o700 {
-			t.Errorf("the directory has mode %v, want access only for its owner", info.Mode())
+		for name, mode := range map[string]os.FileMode{dir: 0o700, logs[0]: 0o600} {
+			if info, err := os.Stat(name); err != nil {
+				t.Error(err)
+			} else if runtime.GOOS != "windows" && info.Mode().Perm() != mode {
+				t.Errorf("%s has mode %v, want access only for its owner", name, info.Mode())
+			}
 		}
 	})
 }
@@ -247,14 +251,16 @@ func TestExamplesRejectAmbiguousCommandLines(t *testing.T) {
 			one, two := e.peers[0], e.peers[1]
 			secret := strings.Replace(one, "//", "//user:secret@", 1)
 			for mistake, args := range map[string][]string{
-				"spaces":               {"--cluster", one, two},
-				"quoted spaces":        {"--cluster", one + " " + two},
-				"a comma with a space": {"--cluster", one + ", " + two},
-				"a repeated flag":      {"--cluster", two, "--cluster=" + one},
-				"a missing value":      {"--cluster", "--id=1"},
-				"an empty port":        {"--cluster", one, "--port", ""},
-				"a password":           {"--cluster", secret},
-				"a stray password":     {"--cluster", two, secret},
+				"spaces":                {"--cluster", one, two},
+				"quoted spaces":         {"--cluster", one + " " + two},
+				"a comma with a space":  {"--cluster", one + ", " + two},
+				"a repeated flag":       {"--cluster", two, "--cluster=" + one},
+				"a missing value":       {"--cluster", "--id=1"},
+				"an empty port":         {"--cluster", one, "--port", ""},
+				"a password":            {"--cluster", secret},
+				"a stray password":      {"--cluster", two, secret},
+				"a token":               {"--cluster", one + "?token=secret"},
+				"a token in a fragment": {"--cluster", one + "#secret"},
 			} {
 				switch hasPort := slices.Contains(args, "--port"); {
 				case name == "counter" && hasPort: // which has no such flag
@@ -274,4 +280,18 @@ func TestExamplesRejectAmbiguousCommandLines(t *testing.T) {
 			}
 		})
 	}
+}
+
+// wipeNodeWithWrite stops all three nodes. Only the leader and one follower had the write, and that follower loses
+// the files that match a pattern, or its whole directory if the pattern is empty.
+func (e *example) wipeNodeWithWrite(pattern string, write func(node int)) (leader, wiped, stale int) {
+	e.t.Helper()
+	leader, _ = e.leader()
+	wiped, stale = (leader+1)%3, (leader+2)%3
+	e.nodes[stale].Kill()
+	write(leader)
+	e.nodes[leader].Kill()
+	e.nodes[wiped].Kill()
+	runScript(e.t, e.dir, fmt.Sprintf("rm -r %s-%d/%s", filepath.Base(e.program), wiped+1, pattern))
+	return leader, wiped, stale
 }

@@ -9,6 +9,7 @@ import (
 	"go/format"
 	"go/parser"
 	"go/token"
+	"net/http"
 	"os"
 	"os/exec"
 	"path"
@@ -68,7 +69,7 @@ func runScript(t *testing.T, dir, script string, args ...string) string {
 	cmd := exec.Command("bash", append([]string{"-e", "-c", script}, args...)...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -trimpath", // for the build cache
-		"GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_AUTHOR_NAME=A", "GIT_COMMITTER_NAME=A", "EMAIL=a@example.com")
+		"LANGUAGE=en", "GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_AUTHOR_NAME=A", "GIT_COMMITTER_NAME=A", "EMAIL=a@example.com")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)
@@ -364,6 +365,7 @@ func TestServiceOnTheLibrary(t *testing.T) {
 }
 
 // A builder replaces the counter's state machine and routes with those of a word count, and keeps all other files.
+// A client that does not read its large response does not stop the node.
 func TestOwnServiceKeepsTheNode(t *testing.T) {
 	testenv.SkipIfQuick(t)
 	t.Parallel()
@@ -386,11 +388,14 @@ func TestOwnServiceKeepsTheNode(t *testing.T) {
 			return s.Counts[word], nil
 		}`)
 	writeFile(t, filepath.Join(dir, "api.go"), `package main
-		import "net/http"
+		import ("fmt"; "net/http"; "strings")
 		func (n *node) addRoutes(mux *http.ServeMux) {
 			mux.HandleFunc("POST /words/{word}", func(w http.ResponseWriter, req *http.Request) {
 				count, err := n.clients.Write(req.Context(), []byte(req.PathValue("word")))
 				answer(w, count, err)
+			})
+			mux.HandleFunc("GET /large", func(w http.ResponseWriter, _ *http.Request) {
+				n.serveRead(w, func() string { return strings.Repeat(fmt.Sprint(n.state.Counts, n.raft.Status().Lead == n.id), 1<<20) })
 			})
 		}`)
 	runScript(t, dir, "go test && go build")
@@ -399,6 +404,13 @@ func TestOwnServiceKeepsTheNode(t *testing.T) {
 		cmd := exec.Command("./counter.example", "-new", "-cluster", url, "-snapshot-entries", "1")
 		cmd.Dir = dir
 		node := StartProcess(t, cmd)
+		testutil.WaitFor(t, "a response, which this client does not read", func() bool {
+			resp, err := http.Get(url + "/large")
+			if err == nil {
+				t.Cleanup(func() { resp.Body.Close() })
+			}
+			return err == nil && resp.StatusCode == 200
+		})
 		if a := testutil.Retry(t, "POST", url+"/words/raft", ""); a.Body != want {
 			t.Errorf("the count is %d %q, want %q", a.Status, a.Body, want)
 		}

@@ -143,6 +143,7 @@ func TestTurnCertificatesOn(t *testing.T) {
 		restart(i)
 	}
 	for i, n := range c.Nodes {
+		restart(i) // between the steps, while other members may already use https
 		n.Peer = strings.Replace(n.Peer, "http:", "https:", 1)
 		if a := testutil.Retry(t, "PUT", c.member((i+1)%3, i), n.Peer); a.Status != 204 {
 			t.Errorf("change the URL of member %d: %d %s", i+1, a.Status, a.Body)
@@ -151,5 +152,40 @@ func TestTurnCertificatesOn(t *testing.T) {
 	}
 	if members := testutil.Get(t, c.URL(0, "/-/members")); strings.Contains(members, "http:") {
 		t.Errorf("the members are %s", members)
+	}
+}
+
+// A service file from before the change to certificates has an http URL, and so have the commands in recovery.md.
+func TestMemberKeepsHTTPS(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c, flags := New(t, 1), certificate(t)
+	n := c.Nodes[0]
+	plain, secure := n.Peer, strings.Replace(n.Peer, "http:", "https:", 1)
+	n.Start()
+	testutil.Put(t, c.URL(0, "/k"), "v")
+	if a := testutil.Retry(t, "PUT", c.member(0, 0), secure); a.Status != 204 {
+		t.Fatalf("change the URL: %d %s", a.Status, a.Body)
+	}
+	n.Stop()
+	for _, flags := range [][]string{nil, flags, append([]string{"--new-addresses"}, flags...), append([]string{"--force-new-cluster"}, flags...)} {
+		n.Start(flags...)
+		testutil.WaitFor(t, "the node to exit or to respond", func() bool {
+			return !n.Running() || testutil.Do("GET", plain+"/raft/status", "").Status == 200
+		})
+		if n.Running() || !strings.Contains(n.Output(), "use https") {
+			t.Fatalf("with %q, the node does not exit with the advice to use https:\n%s", flags, n.Output())
+		}
+	}
+	for _, start := range []struct {
+		url   string
+		flags []string
+	}{{secure, flags}, {plain, []string{"--force-new-cluster"}}, {plain, nil}} { // a backup also opens without the certificates
+		n.Peer = start.url
+		n.Start(start.flags...)
+		if got := testutil.Get(t, c.URL(0, "/k")); got != "v" {
+			t.Errorf("with %v, the node returns %q", start, got)
+		}
+		n.Stop()
 	}
 }

@@ -49,8 +49,8 @@ func openFakeService(t *testing.T, data http.HandlerFunc) *browser.Page {
 			monitor.ServePage(w)
 		case strings.HasSuffix(req.URL.Path, "/-/cluster"):
 			fmt.Fprint(w, `[{"id": 1}]`)
-		case strings.HasSuffix(req.URL.Path, "/-/log"):
-			fmt.Fprint(w, `{"entries": []}`)
+		case strings.HasSuffix(req.URL.Path, "/-/log"), strings.HasSuffix(req.URL.Path, "/-/status"):
+			fmt.Fprint(w, `{"id": 1, "entries": []}`)
 		default:
 			data(w, req)
 		}
@@ -238,7 +238,6 @@ func TestLivePageLinksToWrittenKey(t *testing.T) {
 		testutil.Put(t, c.URL(0, fmt.Sprint("/k", i)), "v")
 	}
 	page := browser.Open(t, c.URL(0, "/"))
-	awaitVisible(t, page, "#story", "commit index") // so that the link no longer moves
 	submitForm(page, "zebra", "stripes")
 	awaitVisible(t, page, "#outcome a", "zebra")
 	page.Eval(`document.querySelector("#outcome a").focus()`, nil)
@@ -286,24 +285,27 @@ func TestLivePageWorksBelowProxyPath(t *testing.T) {
 }
 
 // In half of a laptop's screen, the logs, the form and its response are visible without scrolling, even with 12 entries and a
-// long story.
+// long story. The growing story does not move the form.
 func TestLivePageShowsFormWithLogs(t *testing.T) {
 	testenv.SkipIfQuick(t)
 	t.Parallel()
 	c := Start(t, 3)
 	page := browser.Open(t, c.URL(0, "/"))
+	page.Size(1280, 800, false, false)
+	page.Eval(`var formTop = () => document.querySelector("#write").offsetTop, firstTop = formTop()`, nil)
 	for i := range 12 {
 		c.MakeLeader(i % 3)
 		page.Await("the new term", fmt.Sprintf(`headline.innerText.match(/term (\d+)/)?.[1] >= %d`, statusOf(t, c, i%3).Term))
 	}
 	page.Await("a full story, and 12 entries", `story.scrollHeight > story.clientHeight && document.querySelectorAll("#entries p").length == 12`)
+	page.Await("the form in its first place", "formTop() == firstTop")
 	submitForm(page, "k", "v")
 	awaitVisible(t, page, "#outcome", "as entry")
 	for _, width := range []int{640, 720, 860, 960, 1024, 1280} {
 		page.Size(width, 680, false, false)
 		visible := ".cell, #write, #outcome"
 		if width >= 960 {
-			visible += ", #story"
+			visible += ", #story > :nth-child(-n+4)"
 		}
 		page.Await(fmt.Sprintf("%s to be visible at a width of %d", visible, width), fmt.Sprintf(`innerWidth == %d &&
 			[...document.querySelectorAll(%q)].map(e => e.getBoundingClientRect()).every(r => r.bottom + scrollY <= innerHeight && r.right <= innerWidth)`, width, visible))
@@ -321,7 +323,6 @@ func TestLivePageWritesOnceForDoubleClick(t *testing.T) {
 			w.Header().Set("ETag", fmt.Sprintf(`"%d"`, writes.Add(1)))
 		}
 	})
-	awaitVisible(t, page, "#story", "commit index") // so that the button no longer moves
 	page.Eval(`var clicks = 0; document.querySelector("#write button").addEventListener("click", () => clicks++)`, nil)
 	page.DoubleClick("#write button", func() { awaitVisible(t, page, "#answer", "as entry 1.") })
 	page.Await("both clicks", "clicks == 2")

@@ -1,6 +1,5 @@
-// Bad input from the network: slow clients, huge bodies, idle connections and invalid requests, on both
-// ports. The response to each request has the correct status and one line, or the node closes the
-// connection. The cluster is not disturbed.
+// The limits in docs/limits.md. Clients and peers that are slow, idle or numerous, or that send too much, do not
+// disturb the cluster.
 
 package e2e
 
@@ -8,13 +7,15 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -71,48 +72,6 @@ func checkNoElection(t *testing.T, f func(c *Cluster, port string)) {
 	if a := testutil.Do("PUT", c.URL(1, "/after"), "x"); a.Status != 204 {
 		t.Errorf("a write afterwards returns %d %s", a.Status, a.Body)
 	}
-}
-
-// If a client sends an invalid request, both ports return an error, or close the connection.
-func TestGarbageOnThePorts(t *testing.T) {
-	testenv.SkipIfQuick(t)
-	t.Parallel()
-	checkNoElection(t, func(c *Cluster, port string) {
-		noise := make([]byte, 4096)
-		if _, err := rand.NewChaCha8([32]byte{}).Read(noise); err != nil {
-			t.Fatal(err)
-		}
-		_, peers, _ := net.SplitHostPort(strings.TrimPrefix(c.Nodes[0].Peer, "http://"))
-		const put = "PUT /k HTTP/1.1\r\nHost: localhost\r\n"
-		for _, port := range []string{port, peers} {
-			for _, text := range []string{
-				string(noise), "\r\n\r\n\r\n", "GET\r\n\r\n", "PUT /k HTTP/1.1\r\n\r\n", "PUT /k HTTP/9.9\r\nHost: localhost\r\n\r\n",
-				put + "Content-Length: -1\r\n\r\n",
-				put + "Content-Length: 1\r\nContent-Length: 2\r\n\r\nab",
-				put + "Transfer-Encoding: chunked\r\n\r\nzz\r\n",
-				"PUT /%zz HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx",
-				put + "X: " + strings.Repeat("y", 64<<10) + "\r\n\r\n",
-				"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", // the beginning of a TLS handshake
-			} {
-				conn := sendRaw(t, port, text)
-				if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
-					continue // the node has already closed the connection
-				}
-				if status, _ := readResponse(t, conn); status != 0 && (status < 400 || status > 505) {
-					t.Errorf("the response to %.60q has status %d", text, status)
-				}
-			}
-		}
-		for _, start := range []string{
-			"POST /raft HTTP/1.1\r\n", "POST /raft/snapshot HTTP/1.1\r\n",
-			"POST /raft HTTP/1.1\r\nRaft-Cluster: 1\r\nRaft-From: 2\r\nRaft-To: 1\r\nRaft-Incarnation: 1\r\n",
-		} {
-			status, body := readResponse(t, sendRaw(t, peers, start+"Host: localhost\r\nContent-Length: 3\r\n\r\nabc"))
-			if status != 400 && status != 403 || strings.Count(body, "\n") != 1 {
-				t.Errorf("the response to %.60q is %d %q", start, status, body)
-			}
-		}
-	})
 }
 
 // A client has 5 s to send its headers, and 30 s for the whole request. After that, the node returns an
@@ -251,4 +210,120 @@ func memoryInUse(t *testing.T, c *Cluster) (sum float64) {
 		sum += n
 	}
 	return sum
+}
+
+// A node keeps running if the program that reads its log exits.
+func TestNobodyReadsTheLog(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := New(t, 1)
+	script := filepath.Join(t.TempDir(), "raftexample")
+	text := fmt.Sprintf("#!/bin/bash\nexec %s \"$@\" &> >(head -n 1)\n", c.Nodes[0].Program)
+	if err := os.WriteFile(script, []byte(text), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	c.Nodes[0].Program = script
+	c.Start()
+	for id := range 3 { // so that the node writes to its log
+		addLearner(t, c, fmt.Sprint(id+2))
+	}
+	testutil.Put(t, c.URL(0, "/k"), "v")
+	c.Nodes[0].Stop()
+}
+
+// Lists of keys that clients request but do not read use little memory.
+func TestUnreadPages(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 1)
+	for i := range 1000 { // each "<" takes six bytes in JSON
+		testutil.Put(t, c.URL(0, fmt.Sprintf("/%s%d", strings.Repeat("%3C", 1015), i)), "")
+	}
+	before := memoryInUse(t, c)
+	for range 300 {
+		sendRaw(t, c.Nodes[0].Port, "GET /?limit=1000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	}
+	testutil.Put(t, c.URL(0, "/k"), "v")
+	time.Sleep(time.Second)
+	if grown := (memoryInUse(t, c) - before) / (1 << 20); grown > 200 {
+		t.Errorf("300 unread lists of keys use %.0f MiB", grown)
+	}
+}
+
+// The number of clients for the stream of events is limited, because too many clients would slow down
+// writes.
+func TestManyListeners(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 1)
+	for range 1000 {
+		sendRaw(t, c.Nodes[0].Port, "GET /-/events HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	}
+	if a := testutil.Do("GET", c.URL(0, "/-/events"), ""); a.Status != 503 {
+		t.Errorf("for one more client, the stream returns %d %s, want 503", a.Status, a.Body)
+	}
+	testutil.Put(t, c.URL(0, "/k"), "v")
+}
+
+// A node needs to open files for its log, its snapshots and its peers. Idle connections to the port for
+// peers cannot use up its limit on open files.
+func TestIdleConnectionsToThePeerPort(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := New(t, 1, "--snapshot-entries", "5")
+	c.Nodes[0].Limit = "-n 256"
+	c.Start()
+	for range 400 {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(c.Nodes[0].Peer, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+	}
+	for range 3 {
+		before := statusOf(t, c, 0).SnapshotIndex
+		for i := range 5 {
+			testutil.Put(t, c.URL(0, "/k"), fmt.Sprint(i))
+		}
+		testutil.WaitFor(t, "the next snapshot", func() bool { return statusOf(t, c, 0).SnapshotIndex > before })
+	}
+	checkNeverOutOfFiles(t, c.Nodes[0])
+}
+
+// Requests that a node forwards to a member that does not respond cannot use up its limit on open files, either.
+func TestRequestsForAPausedPeer(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := New(t, 3, "--snapshot-entries", "5")
+	c.Nodes[0].Limit = "-n 400" // too few for a second connection per client
+	c.Start()
+	c.MakeLeader(0)
+	c.Nodes[1].Pause()
+	var clients sync.WaitGroup
+	end := time.Now().Add(3 * time.Second)
+	for range 220 {
+		clients.Go(func() {
+			for time.Now().Before(end) {
+				testutil.Do("GET", c.URL(0, "/-/cluster"), "")
+			}
+		})
+	}
+	for i := 0; time.Now().Before(end); i++ {
+		testutil.Put(t, c.URL(0, "/k"), fmt.Sprint(i))
+	}
+	clients.Wait()
+	testutil.Put(t, c.URL(0, "/k"), "v")
+	if !c.Nodes[0].Running() {
+		t.Error("the node has exited")
+	}
+	checkNeverOutOfFiles(t, c.Nodes[0])
+}
+
+// checkNeverOutOfFiles checks that a node has never used up its limit on open files. Successful writes do not
+// show this, because the log is already open.
+func checkNeverOutOfFiles(t *testing.T, n *Node) {
+	t.Helper()
+	if strings.Contains(n.Output(), syscall.EMFILE.Error()) {
+		t.Error("the node has used up its limit on open files")
+	}
 }

@@ -93,7 +93,7 @@ func (w *writers) resetCount() {
 	w.mark, w.marked = w.begun+1, 0
 }
 
-// written returns how many writes have succeeded that started after the last call of expect.
+// written returns how many writes have succeeded that started after the last call of resetCount.
 func (w *writers) written() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -5,6 +5,8 @@ package e2e
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"net"
 	"os/exec"
 	"slices"
 	"strings"
@@ -329,4 +331,46 @@ func TestAllowedHosts(t *testing.T) {
 			t.Errorf("with the host %s: %d %s", host, got, body)
 		}
 	}
+}
+
+// If a client sends an invalid request, both ports return an error, or close the connection.
+func TestGarbageOnThePorts(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	checkNoElection(t, func(c *Cluster, port string) {
+		noise := make([]byte, 4096)
+		if _, err := rand.NewChaCha8([32]byte{}).Read(noise); err != nil {
+			t.Fatal(err)
+		}
+		_, peers, _ := net.SplitHostPort(strings.TrimPrefix(c.Nodes[0].Peer, "http://"))
+		const put = "PUT /k HTTP/1.1\r\nHost: localhost\r\n"
+		for _, port := range []string{port, peers} {
+			for _, text := range []string{
+				string(noise), "\r\n\r\n\r\n", "GET\r\n\r\n", "PUT /k HTTP/1.1\r\n\r\n", "PUT /k HTTP/9.9\r\nHost: localhost\r\n\r\n",
+				put + "Content-Length: -1\r\n\r\n",
+				put + "Content-Length: 1\r\nContent-Length: 2\r\n\r\nab",
+				put + "Transfer-Encoding: chunked\r\n\r\nzz\r\n",
+				"PUT /%zz HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx",
+				put + "X: " + strings.Repeat("y", 64<<10) + "\r\n\r\n",
+				"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", // the beginning of a TLS handshake
+			} {
+				conn := sendRaw(t, port, text)
+				if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
+					continue // the node has already closed the connection
+				}
+				if status, _ := readResponse(t, conn); status != 0 && (status < 400 || status > 505) {
+					t.Errorf("the response to %.60q has status %d", text, status)
+				}
+			}
+		}
+		for _, start := range []string{
+			"POST /raft HTTP/1.1\r\n", "POST /raft/snapshot HTTP/1.1\r\n",
+			"POST /raft HTTP/1.1\r\nRaft-Cluster: 1\r\nRaft-From: 2\r\nRaft-To: 1\r\nRaft-Incarnation: 1\r\n",
+		} {
+			status, body := readResponse(t, sendRaw(t, peers, start+"Host: localhost\r\nContent-Length: 3\r\n\r\nabc"))
+			if status != 400 && status != 403 || strings.Count(body, "\n") != 1 {
+				t.Errorf("the response to %.60q is %d %q", start, status, body)
+			}
+		}
+	})
 }

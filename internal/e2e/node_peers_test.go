@@ -1,5 +1,5 @@
-// Peers: certificates, another cluster on the same ports, forwarded requests, and concurrent membership
-// changes.
+// Peers: certificates, other clusters and programs on the same ports, forwarded requests, and concurrent
+// membership changes.
 
 package e2e
 
@@ -9,12 +9,15 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/binary"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"math/big"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,6 +27,7 @@ import (
 
 	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testutil"
+	"example.com/raftexample/raft/raftpb"
 )
 
 // certificate creates a self-signed certificate for 127.0.0.1, and returns the flags for it.
@@ -208,4 +212,58 @@ func TestConcurrentChanges(t *testing.T) {
 	}
 	wg.Wait()
 	change(409, "POST", "78", "")
+}
+
+// A single message cannot raise the term to its maximum, after which no election would be possible. To send
+// such a message, a program needs only the information that a node returns on its port for peers.
+func TestForgedTerm(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 3)
+	c.MakeLeader(1) // so that node 1 has the incarnation of node 2
+	var known struct {
+		Cluster      string
+		Incarnations map[string]string
+	}
+	if err := json.Unmarshal([]byte(testutil.Get(t, c.Nodes[0].Peer+"/raft/status")), &known); err != nil {
+		t.Fatal(err)
+	}
+	m := raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 2, To: 1, Term: 1<<64 - 1}
+	data, err := m.Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := testutil.Do("POST", c.Nodes[0].Peer+"/raft", string(binary.AppendUvarint(nil, uint64(len(data))))+string(data),
+		"Raft-Cluster", known.Cluster, "Raft-From", "2", "Raft-To", "1", "Raft-Incarnation", known.Incarnations["2"], "Raft-Stream", "1")
+	if !strings.Contains(a.Body, "too far above the current term") {
+		t.Fatalf("the message is not rejected for its term: %d %s", a.Status, a.Body)
+	}
+	time.Sleep(2 * electionTimeout)
+	testutil.Put(t, c.URL(0, "/k"), "v")
+	c.Nodes[0].Stop()
+	c.Nodes[0].Start()
+	testutil.Put(t, c.URL(0, "/k"), "w")
+}
+
+// The address of a member can belong to another server. Its pages are not a member's status, and its status
+// 410 does not mean that this member was removed.
+func TestOtherServerAtAMembersAddress(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if req.Method != "GET" {
+			w.WriteHeader(http.StatusGone)
+		}
+		fmt.Fprintln(w, "<html>")
+	}))
+	t.Cleanup(other.Close)
+	c := Start(t, 1)
+	if a := testutil.Retry(t, "POST", c.URL(0, "/-/members/2?learner"), other.URL); a.Status != 204 {
+		t.Fatalf("add the other server as a learner: %d %s", a.Status, a.Body)
+	}
+	time.Sleep(time.Second) // so that the leader sends messages to the other server
+	if a := testutil.Do("GET", c.URL(0, "/-/cluster"), ""); a.Status != 200 || !strings.Contains(a.Body, "leader") || !strings.Contains(a.Body, "unreachable") {
+		t.Errorf("GET /-/cluster returns %d %s", a.Status, a.Body)
+	}
+	testutil.Put(t, c.URL(0, "/k"), "v")
 }

@@ -1,4 +1,4 @@
-// All commands in the documentation, in order. The test reads them from the pages. shell_test.go runs
+// All commands in the documentation, in order. The test reads them from the pages. manual_shell_test.go runs
 // them.
 
 package e2e

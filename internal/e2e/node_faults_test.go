@@ -1,4 +1,4 @@
-// Recovery: clusters recover from membership changes, crashes, pauses, and lost and full disks, in random
+// Random faults: clusters recover from membership changes, crashes, pauses, and lost and full disks, in random
 // order and under load.
 
 package e2e
@@ -41,7 +41,7 @@ type recoveryTest struct {
 	down    map[*Node]bool   // nodes that must not be restarted for now
 	disks   map[*Node]string // the small disks of nodes, if the test can mount them
 
-	allowance time.Duration // added to comeback and gap: see chooseLinks
+	allowance time.Duration // added to recoveryTimeout and gap: see chooseLinks
 
 	logMu   sync.Mutex
 	history []string
@@ -101,7 +101,7 @@ func runRecoveryTest(t *testing.T, nodes int, seed uint64) {
 }
 
 // chooseLinks gives some clusters long links between their members, and other clusters slow lines. For such
-// clusters, it extends comeback and gap by 20 round trips, or by the time that the leader's line needs to
+// clusters, it extends recoveryTimeout and gap by 20 round trips, or by the time that the leader's line needs to
 // send all large values to all other members.
 func (c *recoveryTest) chooseLinks() {
 	factor := 1 << c.rand.IntN(4)

@@ -8,6 +8,15 @@
 //		…
 //	}
 //
+// A file's name begins with its subject:
+//
+//   - node: the API, the command line, the limits, and the faults that a cluster tolerates
+//   - ops: the operators' procedures, such as membership changes, backups, moves and upgrades
+//   - example: the minimal program, the counter, and the services from docs/build.md
+//   - page: the live page
+//   - manual: the commands in the documentation
+//   - harness: the processes, clusters and networks that the tests share
+//
 // A test that measures time, or in which no request may fail, does not call t.Parallel, so that it has the machine to itself.
 package e2e
 

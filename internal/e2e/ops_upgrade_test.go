@@ -21,9 +21,9 @@ import (
 	"example.com/raftexample/internal/testutil"
 )
 
-// releases are the commits with which this program must be compatible. Nodes of these commits and current nodes
-// can form a cluster, and the old nodes can open data that current nodes have written.
-var releases = []string{"34ace67", "ad68849", "d91f9ee2"}
+// lastRelease is the commit with which this program must be compatible. Its nodes and current nodes can form a
+// cluster, and its nodes can open data that current nodes have written.
+const lastRelease = "2b6d52ce"
 
 // checkOut returns a directory with the files of a commit, in which the module has its present path, because a fork may have
 // renamed it. The test is skipped if the clone does not contain that commit.
@@ -63,22 +63,13 @@ func buildIn(t *testing.T, dir string) string {
 func TestOldAndNewNodes(t *testing.T) {
 	testenv.SkipIfQuick(t)
 	t.Parallel()
-	for _, release := range releases {
-		t.Run(release, func(t *testing.T) {
+	old := buildIn(t, checkOut(t, lastRelease))
+	for name, test := range map[string]func(t *testing.T, old string){
+		"rolling restart": upgradeAndGoBack, "new addresses": moveTogether, "upgrade during a move": upgradeDuringAMove,
+	} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			old := buildIn(t, checkOut(t, release))
-			t.Run("rolling restart", func(t *testing.T) {
-				t.Parallel()
-				upgradeAndGoBack(t, old)
-			})
-			t.Run("new addresses", func(t *testing.T) {
-				t.Parallel()
-				moveTogether(t, old)
-			})
-			t.Run("upgrade during a move", func(t *testing.T) {
-				t.Parallel()
-				upgradeDuringAMove(t, old)
-			})
+			test(t, old)
 		})
 	}
 }

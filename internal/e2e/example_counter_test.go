@@ -1,4 +1,4 @@
-// The counter in docs/counter, and its sessions. build_test.go tests its membership changes.
+// The counter in docs/counter, and its sessions. example_build_test.go tests its membership changes.
 
 package e2e
 
@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -366,5 +367,85 @@ func TestCounterPageWorks(t *testing.T) {
 	}
 	if out, err := exec.Command("bash", "-e", "-c", script).Output(); err != nil || strings.ReplaceAll(string(out), "\n", "") != want {
 		t.Errorf("the commands print %q, %v, want %q without line breaks", out, err, want)
+	}
+}
+
+// awaitIncarnations waits until each node has saved the incarnations of all nodes.
+func (e *example) awaitIncarnations() {
+	e.t.Helper()
+	for node := range e.nodes {
+		testutil.WaitFor(e.t, "the incarnations", func() bool {
+			text, err := os.ReadFile(filepath.Join(e.dir, fmt.Sprint("counter-", node+1), "wal/incarnations"))
+			return err == nil && strings.Count(string(text), ":")-strings.Count(string(text), ":0") == len(e.nodes)
+		})
+	}
+}
+
+func TestWipedCounterDoesNotElectStaleNode(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct{ lost, flag string }{"with -new": {"", "-new"}, "without -new": {"", "-new=false"}, "only the log": {"wal/*.wal", "-new"}} {
+		t.Run(name, func(t *testing.T) {
+			e := newExample(t, "counter", 3, "-new")
+			e.start(0, 1, 2)
+			e.awaitIncarnations()
+			leader, wiped, stale := e.wipeNodeWithWrite(tt.lost, func(node int) { e.expect("POST", node, "/", "7", 200, "7\n") })
+			e.flags = []string{tt.flag}
+			e.start(wiped, stale)
+			testutil.WaitFor(t, "a rejection or a leader", func() bool {
+				output := e.nodes[stale].Output() + e.nodes[wiped].Output()
+				return strings.Contains(output, "rejected a peer") || becameLeader.MatchString(output)
+			})
+			e.start(leader)
+			e.expect("GET", stale, "/", "", 200, "7\n")
+			e.changeNode("DELETE", stale, wiped)
+			e.addNode(stale)
+			e.expect("GET", 3, "/", "", 200, "7\n")
+		})
+	}
+}
+
+// The last release has no incarnations. Each node is upgraded in turn, and then downgraded.
+func TestCounterUpgradeHasWayBack(t *testing.T) {
+	e := newExample(t, "counter", 3, "-new")
+	current, old := e.program, buildIn(t, filepath.Join(checkOut(t, lastRelease), "docs/counter"))
+	e.program = old
+	e.start(0, 1, 2)
+	client := e.register(0)
+	for step, program := range []string{current, current, current, old, old, old} {
+		e.program = program
+		e.restart(step % 3)
+		for node := range 3 { // the first attempt counts, and the others return its result
+			e.expect("POST", node, fmt.Sprint(client, step+1), "1", 200, fmt.Sprintln(step+1))
+		}
+		if step == 2 {
+			e.awaitIncarnations()
+		}
+	}
+}
+
+// A founder that starts late has lost nothing, so its vote counts.
+func TestLateCounterVotes(t *testing.T) {
+	e := newExample(t, "counter", 3, "-new")
+	e.start(0, 1)
+	e.expect("POST", 0, "/", "7", 200, "7\n")
+	e.nodes[1].Kill()
+	e.restart(0)
+	e.start(2)
+	e.expect("GET", 2, "/", "", 200, "7\n")
+}
+
+// Node 3 has missed a removal, and is then the only node that runs.
+func TestCounterReturnsNoStaleNodes(t *testing.T) {
+	e := newExample(t, "counter", 3, "-new")
+	e.start(0, 1, 2)
+	e.expect("GET", 2, "/", "", 200, "0\n")
+	e.nodes[2].Kill()
+	e.changeNode("DELETE", 0, 2)
+	e.nodes[0].Kill()
+	e.nodes[1].Kill()
+	e.start(2)
+	e.expect("GET", 2, "/unknown", "", 404, "404 page not found\n")
+	if a := testutil.Do("GET", e.urls[2]+"/nodes", ""); a.Status != 503 {
+		t.Errorf("got %d %q, want 503", a.Status, a.Body)
 	}
 }

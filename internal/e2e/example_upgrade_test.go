@@ -1,0 +1,158 @@
+// Programs that were built on an earlier release, and are upgraded as the manual explains.
+
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"example.com/raftexample/internal/testenv"
+	"example.com/raftexample/internal/testutil"
+)
+
+// cloneLastRelease returns a clone of the last release, and its docs/build.md.
+func cloneLastRelease(t *testing.T) (clone, page string) {
+	t.Helper()
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	clone = checkOut(t, lastRelease)
+	runScript(t, clone, "git init -q && git add -A && git commit -qm Release")
+	return clone, readFile(t, filepath.Join(clone, "docs/build.md"))
+}
+
+// updateClone commits the present files in a clone of a release.
+func updateClone(t *testing.T, clone string) {
+	t.Helper()
+	runScript(t, clone, `git rm -rq . && cp -R "$0"/. . && git add -A && git commit -qm Update`, copyRepository(t))
+}
+
+// A release's examples compile with the present library, also in a module of their own.
+func TestReleasedProgramsKeepWorking(t *testing.T) {
+	clone, page := cloneLastRelease(t)
+	runScript(t, clone, block(t, page, "mkdir ../counter"))
+	minimal := readFile(t, filepath.Join(clone, "docs/minimal/main.go"))
+	updateClone(t, clone)
+	runBlock(t, "go mod tidy", filepath.Join(clone, "../counter"))
+	writeFile(t, filepath.Join(clone, "docs/minimal/main.go"), minimal)
+	buildIn(t, filepath.Join(clone, "docs/minimal"))
+}
+
+// ownChanges are the lines that a service has added to the program's files, each before another line.
+var ownChanges = []struct{ file, line, before string }{
+	{"httpapi.go", `	r.HandleFunc("/greeting", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(<-greetings)) })`, "	keys := "},
+	{"main.go", "	go greet()", "	clientServer := "},
+	{"kvstore.go", "func greet() {\n\tfor {\n\t\tgreetings <- \"hello\"\n\t}\n}\n\nvar greetings = make(chan string)\n", "type kvStore struct"},
+}
+
+// addOwnChanges adds those of ownChanges that a service lacks.
+func addOwnChanges(t *testing.T, dir string) {
+	t.Helper()
+	for _, c := range ownChanges {
+		if text := readFile(t, filepath.Join(dir, c.file)); !strings.Contains(text, c.line) {
+			writeFile(t, filepath.Join(dir, c.file), strings.Replace(text, c.before, c.line+"\n"+c.before, 1))
+		}
+	}
+}
+
+// A service from a release's recipe keeps its route, its goroutine, its state machine, its test and its data.
+// The upgrade has conflicts, and can be undone and repeated.
+func TestReleasedServiceKeepsItsChanges(t *testing.T) {
+	clone, page := cloneLastRelease(t)
+	firstStep, _, _ := strings.Cut(page, "**2.")
+	runScript(t, clone, block(t, firstStep, ""))
+	dir := filepath.Join(clone, "../scores")
+	followRecipe(t, dir, page)
+	runScript(t, dir, block(t, page, "rm *_test.go"))
+	addOwnChanges(t, dir)
+	const ownTest = "package main\n\n// The service's own tests.\n"
+	writeFile(t, filepath.Join(dir, "scores_test.go"), ownTest)
+
+	c := New(t, 1)
+	n := c.Nodes[0]
+	n.Program, n.Dir = buildIn(t, dir), filepath.Join(dir, "raftexample-1")
+	n.Start("--snapshot-entries", "1")
+	testutil.Retry(t, "PUT", c.URL(0, "/in-snapshot"), "1")
+	written := statusOf(t, c, 0).Commit
+	testutil.WaitFor(t, "a snapshot", func() bool { return statusOf(t, c, 0).SnapshotIndex >= written })
+	n.Stop()
+	n.Start()
+	testutil.Retry(t, "PUT", c.URL(0, "/in-log"), "2")
+	n.Stop()
+
+	updateClone(t, clone)
+	runScript(t, clone, `perl -pi -e 's#^func .*#$& // new#' httpapi.go kvstore.go main_test.go && echo new >>Procfile && git commit -qam Conflicts`)
+	runScript(t, dir, "echo own >>Procfile")
+	step := upgradeSteps(t, dir)
+	const sources = "find . -name '*.go' -o -name go.mod -o -name Procfile | sort | xargs cksum"
+	before := runScript(t, dir, sources)
+	for _, stopAt := range []string{"the conflicts", "the commit", ""} { // the first two attempts are undone
+		step(2)
+		step(2) // by mistake, which must not save the conflicts as the way back
+		if conflicts := step(3); conflicts != "Procfile\nhttpapi.go\n" {
+			t.Fatalf("the conflicts are %q, want Procfile and httpapi.go", conflicts)
+		}
+		for _, change := range ownChanges {
+			if !strings.Contains(readFile(t, filepath.Join(dir, change.file)), change.line) {
+				t.Fatalf("the merge has dropped a change to %s", change.file)
+			}
+		}
+		if stopAt != "the conflicts" {
+			runScript(t, dir, "git checkout --theirs httpapi.go")
+			removeHandlers(t, dir, page)
+			addOwnChanges(t, dir)
+			if output := step(4); !strings.Contains(output, "Procfile:<<<<<<<") {
+				t.Fatalf("step 4 does not stop at the remaining conflict:\n%s", output)
+			}
+			runScript(t, dir, "git checkout --ours Procfile")
+			step(4)
+			runScript(t, dir, "git merge-base --is-ancestor FETCH_HEAD HEAD && git diff --exit-code HEAD")
+			step(2) // with nothing to merge, which must keep the way back, too
+		}
+		if stopAt != "" {
+			runBlock(t, "git reset", dir)
+			if runScript(t, dir, sources) != before {
+				t.Fatalf("the way back from %s leads to other files", stopAt)
+			}
+		}
+	}
+	if got := readFile(t, filepath.Join(dir, "scores_test.go")); got != ownTest {
+		t.Errorf("the service's own test is now %q", got)
+	}
+
+	n.Program = buildIn(t, dir)
+	n.Start()
+	for path, want := range map[string]string{"/": `{"/in-log":2,"/in-snapshot":1}` + "\n", "/greeting": "hello"} {
+		if got := testutil.Get(t, c.URL(0, path)); got != want {
+			t.Errorf("after the upgrade, %s returns %s, want %s", path, got, want)
+		}
+	}
+}
+
+// upgradeSteps returns a function that runs a step of the upgrade in a service's directory, and returns its output. As in a
+// terminal, a step may fail.
+func upgradeSteps(t *testing.T, dir string) func(step int) string {
+	t.Helper()
+	_, section, _ := strings.Cut(readFile(t, "../../docs/build.md"), "### Upgrade your service")
+	return func(step int) string {
+		t.Helper()
+		_, text, _ := strings.Cut(section, fmt.Sprintf("**%d. ", step))
+		return runScript(t, dir, strings.TrimSpace(block(t, text, ""))+" || true")
+	}
+}
+
+// git cannot merge into a service with a history of its own, so no step may change it, or claim an upgrade.
+func TestUpgradeLeavesUnrelatedServiceAlone(t *testing.T) {
+	clone, _ := cloneLastRelease(t)
+	runBlock(t, "mkdir ../scores", clone)
+	dir := filepath.Join(clone, "../scores")
+	runScript(t, dir, "rm -rf .git && git init -q && git add -A && git commit -qm Mine && echo >>Procfile")
+	step := upgradeSteps(t, dir)
+	if output := step(2) + step(3) + step(4); !strings.Contains(output, "no merge base") {
+		t.Errorf("the output does not name the cause:\n%s", output)
+	}
+	if got := runScript(t, dir, "git log --format=%s && git status --short"); got != "Mine\n M Procfile\n" {
+		t.Errorf("the commits and changes are now\n%s", got)
+	}
+}
