@@ -39,7 +39,8 @@ func marshalToEnd(b []byte, m encoder) (int, error) { return marshalTo(b[max(0, 
 
 func marshal(m encoder) ([]byte, error) { return m.appendTo(make([]byte, 0, m.Size())), nil }
 
-func (e *Entry) Marshal() ([]byte, error)                   { return e.appendTo(make([]byte, 0, e.Size())), nil }
+func (e *Entry) Marshal() ([]byte, error) { return e.appendTo(make([]byte, 0, e.Size())), nil }
+
 func (e *Entry) MarshalTo(b []byte) (int, error)            { return encodedLen(b, e.appendTo(b[:0:len(b)])) }
 func (e *Entry) MarshalToSizedBuffer(b []byte) (int, error) { return marshalToEnd(b, e) }
 func (e *Entry) Reset()                                     { *e = Entry{} }
@@ -48,6 +49,7 @@ func (*Entry) ProtoMessage()                                {}
 func (*Entry) Descriptor() ([]byte, []int)                  { return descriptorOf[Entry](structTypes) }
 
 func (hs *HardState) Marshal() ([]byte, error) { return hs.appendTo(make([]byte, 0, hs.Size())), nil }
+
 func (hs *HardState) MarshalTo(b []byte) (int, error) {
 	return encodedLen(b, hs.appendTo(b[:0:len(b)]))
 }
@@ -57,7 +59,8 @@ func (hs *HardState) String() string                             { return text(h
 func (*HardState) ProtoMessage()                                 {}
 func (*HardState) Descriptor() ([]byte, []int)                   { return descriptorOf[HardState](structTypes) }
 
-func (m *Message) Marshal() ([]byte, error)                   { return m.appendTo(make([]byte, 0, m.Size())), nil }
+func (m *Message) Marshal() ([]byte, error) { return m.appendTo(make([]byte, 0, m.Size())), nil }
+
 func (m *Message) MarshalTo(b []byte) (int, error)            { return encodedLen(b, m.appendTo(b[:0:len(b)])) }
 func (m *Message) MarshalToSizedBuffer(b []byte) (int, error) { return marshalToEnd(b, m) }
 func (m *Message) Reset()                                     { *m = Message{} }
@@ -68,9 +71,10 @@ func (*Message) Descriptor() ([]byte, []int)                  { return descripto
 func (cs *ConfState) fields() []any {
 	return []any{&cs.Voters, &cs.Learners, &cs.VotersOutgoing, &cs.LearnersNext, &cs.AutoLeave}
 }
-func (cs *ConfState) Size() int                                  { return sizeFields(cs.fields()) }
-func (cs *ConfState) appendTo(b []byte) []byte                   { return encodeFields(b, cs.fields()) }
-func (cs *ConfState) Unmarshal(data []byte) error                { return decodeFields(data, cs.fields()) }
+func (cs *ConfState) Size() int                   { return sizeFields(cs.fields()) }
+func (cs *ConfState) appendTo(b []byte) []byte    { return encodeFields(b, cs.fields()) }
+func (cs *ConfState) Unmarshal(data []byte) error { return decodeFields(data, cs.fields()) }
+
 func (cs *ConfState) Marshal() ([]byte, error)                   { return marshal(cs) }
 func (cs *ConfState) MarshalTo(b []byte) (int, error)            { return marshalTo(b, cs) }
 func (cs *ConfState) MarshalToSizedBuffer(b []byte) (int, error) { return marshalToEnd(b, cs) }
@@ -82,9 +86,10 @@ func (*ConfState) Descriptor() ([]byte, []int)                   { return descri
 func (sm *SnapshotMetadata) fields() []any {
 	return []any{&sm.ConfState, &sm.Index, &sm.Term}
 }
-func (sm *SnapshotMetadata) Size() int                                  { return sizeFields(sm.fields()) }
-func (sm *SnapshotMetadata) appendTo(b []byte) []byte                   { return encodeFields(b, sm.fields()) }
-func (sm *SnapshotMetadata) Unmarshal(data []byte) error                { return decodeFields(data, sm.fields()) }
+func (sm *SnapshotMetadata) Size() int                   { return sizeFields(sm.fields()) }
+func (sm *SnapshotMetadata) appendTo(b []byte) []byte    { return encodeFields(b, sm.fields()) }
+func (sm *SnapshotMetadata) Unmarshal(data []byte) error { return decodeFields(data, sm.fields()) }
+
 func (sm *SnapshotMetadata) Marshal() ([]byte, error)                   { return marshal(sm) }
 func (sm *SnapshotMetadata) MarshalTo(b []byte) (int, error)            { return marshalTo(b, sm) }
 func (sm *SnapshotMetadata) MarshalToSizedBuffer(b []byte) (int, error) { return marshalToEnd(b, sm) }
@@ -95,12 +100,11 @@ func (*SnapshotMetadata) Descriptor() ([]byte, []int) {
 	return descriptorOf[SnapshotMetadata](structTypes)
 }
 
-func (s *Snapshot) fields() []any {
-	return []any{&s.Data, &s.Metadata}
-}
-func (s *Snapshot) Size() int                                  { return sizeFields(s.fields()) }
-func (s *Snapshot) appendTo(b []byte) []byte                   { return encodeFields(b, s.fields()) }
-func (s *Snapshot) Unmarshal(data []byte) error                { return decodeFields(data, s.fields()) }
+func (s *Snapshot) fields() []any               { return []any{&s.Data, &s.Metadata} }
+func (s *Snapshot) Size() int                   { return sizeFields(s.fields()) }
+func (s *Snapshot) appendTo(b []byte) []byte    { return encodeFields(b, s.fields()) }
+func (s *Snapshot) Unmarshal(data []byte) error { return decodeFields(data, s.fields()) }
+
 func (s *Snapshot) Marshal() ([]byte, error)                   { return marshal(s) }
 func (s *Snapshot) MarshalTo(b []byte) (int, error)            { return marshalTo(b, s) }
 func (s *Snapshot) MarshalToSizedBuffer(b []byte) (int, error) { return marshalToEnd(b, s) }
@@ -112,9 +116,10 @@ func (*Snapshot) Descriptor() ([]byte, []int)                  { return descript
 func (c *ConfChange) fields() []any {
 	return []any{&c.ID, &c.Type, &c.NodeID, &c.Context}
 }
-func (c *ConfChange) Size() int                                  { return sizeFields(c.fields()) }
-func (c *ConfChange) appendTo(b []byte) []byte                   { return encodeFields(b, c.fields()) }
-func (c *ConfChange) Unmarshal(data []byte) error                { return decodeFields(data, c.fields()) }
+func (c *ConfChange) Size() int                   { return sizeFields(c.fields()) }
+func (c *ConfChange) appendTo(b []byte) []byte    { return encodeFields(b, c.fields()) }
+func (c *ConfChange) Unmarshal(data []byte) error { return decodeFields(data, c.fields()) }
+
 func (c *ConfChange) Marshal() ([]byte, error)                   { return marshal(c) }
 func (c *ConfChange) MarshalTo(b []byte) (int, error)            { return marshalTo(b, c) }
 func (c *ConfChange) MarshalToSizedBuffer(b []byte) (int, error) { return marshalToEnd(b, c) }
@@ -123,12 +128,11 @@ func (c *ConfChange) String() string                             { return text(c
 func (*ConfChange) ProtoMessage()                                {}
 func (*ConfChange) Descriptor() ([]byte, []int)                  { return descriptorOf[ConfChange](structTypes) }
 
-func (c *ConfChangeSingle) fields() []any {
-	return []any{&c.Type, &c.NodeID}
-}
-func (c *ConfChangeSingle) Size() int                                  { return sizeFields(c.fields()) }
-func (c *ConfChangeSingle) appendTo(b []byte) []byte                   { return encodeFields(b, c.fields()) }
-func (c *ConfChangeSingle) Unmarshal(data []byte) error                { return decodeFields(data, c.fields()) }
+func (c *ConfChangeSingle) fields() []any               { return []any{&c.Type, &c.NodeID} }
+func (c *ConfChangeSingle) Size() int                   { return sizeFields(c.fields()) }
+func (c *ConfChangeSingle) appendTo(b []byte) []byte    { return encodeFields(b, c.fields()) }
+func (c *ConfChangeSingle) Unmarshal(data []byte) error { return decodeFields(data, c.fields()) }
+
 func (c *ConfChangeSingle) Marshal() ([]byte, error)                   { return marshal(c) }
 func (c *ConfChangeSingle) MarshalTo(b []byte) (int, error)            { return marshalTo(b, c) }
 func (c *ConfChangeSingle) MarshalToSizedBuffer(b []byte) (int, error) { return marshalToEnd(b, c) }
@@ -142,9 +146,10 @@ func (*ConfChangeSingle) Descriptor() ([]byte, []int) {
 func (c *ConfChangeV2) fields() []any {
 	return []any{&c.Transition, &c.Changes, &c.Context}
 }
-func (c *ConfChangeV2) Size() int                                  { return sizeFields(c.fields()) }
-func (c *ConfChangeV2) appendTo(b []byte) []byte                   { return encodeFields(b, c.fields()) }
-func (c *ConfChangeV2) Unmarshal(data []byte) error                { return decodeFields(data, c.fields()) }
+func (c *ConfChangeV2) Size() int                   { return sizeFields(c.fields()) }
+func (c *ConfChangeV2) appendTo(b []byte) []byte    { return encodeFields(b, c.fields()) }
+func (c *ConfChangeV2) Unmarshal(data []byte) error { return decodeFields(data, c.fields()) }
+
 func (c *ConfChangeV2) Marshal() ([]byte, error)                   { return marshal(c) }
 func (c *ConfChangeV2) MarshalTo(b []byte) (int, error)            { return marshalTo(b, c) }
 func (c *ConfChangeV2) MarshalToSizedBuffer(b []byte) (int, error) { return marshalToEnd(b, c) }
