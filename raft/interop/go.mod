@@ -1,6 +1,6 @@
 module example.com/raftexample/raft/interop
 
-go 1.26.0
+go 1.27.0
 
 require (
 	example.com/raftexample v0.0.0

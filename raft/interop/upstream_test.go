@@ -119,7 +119,7 @@ func TestUpstreamSuite(t *testing.T) {
 	writeFile(t, ours+"/timeout_test.go", electionTimeout)
 	writeFile(t, ours+"/quorum/indexer_test.go", ackIndexer)
 
-	writeFile(t, dir+"/go.mod", readFile(t, "../../go.mod")+"require github.com/stretchr/testify v1.10.0\n")
+	writeFile(t, dir+"/go.mod", readFile(t, "../../go.mod")+"require github.com/stretchr/testify v1.12.1\n")
 	writeFile(t, dir+"/go.sum", readFile(t, "../../go.sum")+readFile(t, theirs+"/go.sum"))
 	out := command(t, dir, "go", "test", "-mod=mod", "-v", "./...")
 	if n := strings.Count(out, "--- PASS: TestScenarios/"); n != 28 {
@@ -132,7 +132,7 @@ func TestUpstreamSuite(t *testing.T) {
 func TestEtcdRunsOnOurs(t *testing.T) {
 	testenv.SkipIfQuick(t)
 	dir := t.TempDir()
-	copyUpstream(t, dir, sourceOf(t, "go.etcd.io/etcd/server/v3@v3.6.8"), everything)
+	copyUpstream(t, dir, sourceOf(t, "go.etcd.io/etcd/server/v3@v3.6.18"), everything)
 	copyUpstream(t, dir+"/raftexample", sourceOf(t, "go.etcd.io/etcd/v3@v3.6.8")+"/contrib/raftexample", everything)
 
 	root, err := filepath.Abs("../..")
@@ -140,7 +140,7 @@ func TestEtcdRunsOnOurs(t *testing.T) {
 		t.Fatal(err)
 	}
 	edit := []string{
-		"mod", "edit", "-go=1.26.0", "-toolchain=none", "-droprequire=" + Etcd,
+		"mod", "edit", "-go=1.27.0", "-toolchain=none", "-droprequire=" + Etcd,
 		"-require=example.com/raftexample@v0.0.0", "-replace=example.com/raftexample=" + root,
 	}
 	for _, beside := range []string{"api", "client/pkg", "client", "pkg"} { // not in this module's source
