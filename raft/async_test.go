@@ -170,7 +170,7 @@ func TestHardStateIsComplete(t *testing.T) {
 // committed. The report that the entries after it are stored counts only in its own term.
 func TestStoredSnapshotCountsInAnyTerm(t *testing.T) {
 	n := asyncNode(t, 1, 1)
-	mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: ptr(snapshotAt(1, 9, 1, 2, 3))})
+	mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: new(snapshotAt(1, 9, 1, 2, 3))})
 	mustStep(t, n, appendMsg(1, 9, 1, 0))
 	rd := n.Ready()
 	if got := len(rd.Messages); got != 1 || rd.Messages[0].Snapshot == nil {
@@ -198,7 +198,7 @@ func TestStoredSnapshotCountsInAnyTerm(t *testing.T) {
 func TestNewerSnapshotReplacesOlderOne(t *testing.T) {
 	n := asyncNode(t, 1, 1)
 	for _, index := range []uint64{9, 20} {
-		mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: ptr(snapshotAt(1, index, 1, 2, 3))})
+		mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: new(snapshotAt(1, index, 1, 2, 3))})
 		if rd := n.Ready(); rd.Snapshot.Metadata.Index != index {
 			t.Errorf("%s", DescribeReady(rd, nil))
 		}
@@ -207,7 +207,7 @@ func TestNewerSnapshotReplacesOlderOne(t *testing.T) {
 		}
 	}
 	for _, index := range []uint64{9, 20, 20} { // the last report is duplicated
-		mustStep(t, n, pb.Message{Type: pb.MsgStorageAppendResp, From: LocalAppendThread, To: 1, Term: 1, Snapshot: ptr(snapshotAt(1, index, 1))})
+		mustStep(t, n, pb.Message{Type: pb.MsgStorageAppendResp, From: LocalAppendThread, To: 1, Term: 1, Snapshot: new(snapshotAt(1, index, 1))})
 		if applied := n.raft.log.applied; applied != index || n.raft.promotable() != (index == 20) {
 			t.Errorf("with %d stored: applied %d, may campaign: %t", index, applied, n.raft.promotable())
 		}

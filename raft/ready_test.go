@@ -86,7 +86,7 @@ func TestMustSync(t *testing.T) {
 		}
 	}
 	n := nodeWith(t, 1, 0, 1)
-	mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: ptr(snapshotAt(1, 9, 1, 2, 3))})
+	mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: new(snapshotAt(1, 9, 1, 2, 3))})
 	if rd := n.Ready(); rd.MustSync || IsEmptySnap(rd.Snapshot) {
 		t.Errorf("MustSync does not cover a snapshot, but is set: %s", DescribeReady(rd, nil))
 	}
@@ -110,7 +110,7 @@ func TestEntriesToStoreMayBeCommitted(t *testing.T) {
 // in a later Ready, after the snapshot is stored.
 func TestSnapshotComesFirst(t *testing.T) {
 	n := nodeWith(t, 1, 0, 1)
-	mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: ptr(snapshotAt(1, 9, 1, 2, 3))})
+	mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: new(snapshotAt(1, 9, 1, 2, 3))})
 	mustStep(t, n, pb.Message{Type: pb.MsgApp, From: 2, To: 1, Term: 1, Index: 9, LogTerm: 1, Commit: 10, Entries: entriesFrom(10, 1)})
 	rd := n.Ready()
 	if rd.Snapshot.Metadata.Index != 9 || len(rd.Entries) != 1 || rd.Entries[0].Index != 10 || len(rd.CommittedEntries) > 0 {
@@ -140,7 +140,7 @@ func TestSecondReadyWithoutAdvance(t *testing.T) {
 		"an entry to store": func(n *member) { mustStep(t, n, appendMsg(1, 1, 1, 0)) },
 		"an entry to apply": func(n *member) { mustStep(t, n, pb.Message{Type: pb.MsgHeartbeat, From: 2, To: 1, Term: 1, Commit: 1}) },
 		"a snapshot to store": func(n *member) {
-			mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: ptr(snapshotAt(1, 9, 1))})
+			mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: new(snapshotAt(1, 9, 1))})
 		},
 	} {
 		n := nodeWith(t, 1, 0, 1)

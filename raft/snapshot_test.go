@@ -255,7 +255,7 @@ func TestSnapshotRestoresConfiguration(t *testing.T) {
 // Like every acknowledgement, the acknowledgement of a snapshot waits for the disk.
 func TestSnapshotIsAcknowledgedWhenStored(t *testing.T) {
 	n := asyncNode(t, 1, 1)
-	mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: ptr(snapshotAt(1, 9, 1, 2, 3))})
+	mustStep(t, n, pb.Message{Type: pb.MsgSnap, From: 2, To: 1, Term: 1, Snapshot: new(snapshotAt(1, 9, 1, 2, 3))})
 	m := one(t, n.Ready().Messages)
 	if m.To != LocalAppendThread || m.Snapshot == nil || len(m.Responses) != 2 || m.Responses[0].To != 2 || m.Responses[0].Index != 9 {
 		t.Errorf("%s", DescribeMessage(m, nil))

@@ -21,7 +21,7 @@ func TestHigherTermMakesAFollower(t *testing.T) {
 		for _, m := range []pb.Message{
 			{Type: pb.MsgApp},
 			{Type: pb.MsgHeartbeat},
-			{Type: pb.MsgSnap, Snapshot: ptr(snapshotAt(1, 1, 1))},
+			{Type: pb.MsgSnap, Snapshot: new(snapshotAt(1, 1, 1))},
 			{Type: pb.MsgVote},
 			{Type: pb.MsgAppResp},
 			{Type: pb.MsgVoteResp, Reject: true},
@@ -156,7 +156,7 @@ func TestLowerTermIsIgnored(t *testing.T) {
 				want = ""
 			}
 			n := nodeOf(t, 1, c, 5, 1, 1, 1)
-			m := pb.Message{Type: mt, From: 2, To: 1, Term: 4, Index: 2, LogTerm: 1, Commit: 2, Snapshot: ptr(snapshotAt(4, 9, 1, 2))}
+			m := pb.Message{Type: mt, From: 2, To: 1, Term: 4, Index: 2, LogTerm: 1, Commit: 2, Snapshot: new(snapshotAt(4, 9, 1, 2))}
 			if mt == pb.MsgReadIndexResp {
 				m.Entries = []pb.Entry{{Data: []byte("r")}}
 			}
@@ -235,7 +235,7 @@ func TestLeadersMessageRestartsTimeout(t *testing.T) {
 	for _, m := range []pb.Message{
 		{Type: pb.MsgApp, Index: 1, LogTerm: 1},
 		{Type: pb.MsgHeartbeat},
-		{Type: pb.MsgSnap, Snapshot: ptr(snapshotAt(1, 1, 1))},
+		{Type: pb.MsgSnap, Snapshot: new(snapshotAt(1, 1, 1))},
 	} {
 		n := nodeWith(t, 1, 0, 1)
 		for range 9 {
@@ -314,7 +314,7 @@ func TestExtremeNumbersDoNotPanic(t *testing.T) {
 				"LogTerm":    func(m *pb.Message) { m.LogTerm = x },
 				"RejectHint": func(m *pb.Message) { m.RejectHint, m.Reject = x, true },
 				"Entries":    func(m *pb.Message) { m.Index, m.Entries = x, []pb.Entry{{Term: 2, Index: x + 1}} },
-				"Snapshot":   func(m *pb.Message) { m.Snapshot = ptr(snapshotAt(2, x, 1, 2, 3)) },
+				"Snapshot":   func(m *pb.Message) { m.Snapshot = new(snapshotAt(2, x, 1, 2, 3)) },
 			} {
 				for _, n := range []*member{leaderOf(t, nil), nodeWith(t, 2, 1, 1, 1)} {
 					m := pb.Message{Type: typ, From: 2, To: 1, Term: 2, Entries: []pb.Entry{{Data: []byte("x")}}}

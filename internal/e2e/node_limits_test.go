@@ -93,7 +93,7 @@ func TestSlowSenders(t *testing.T) {
 			for range 10 {
 				conn, began := sendRaw(t, port, text), time.Now()
 				wg.Go(func() {
-					for i := 0; i < 50; i++ { // one byte a second, until the node closes the connection
+					for range 50 { // one byte a second, until the node closes the connection
 						if _, err := io.WriteString(conn, "x"); err != nil {
 							return
 						}

@@ -37,14 +37,12 @@ type typePair struct {
 	draw  func(source) codec // returns a random value of our type
 }
 
-func pointer[T any](v T) *T { return &v }
-
 func pairOf[Our, Their any](draw func(source) Our) typePair {
 	return typePair{
 		name:  reflect.TypeFor[Our]().Name(),
 		ours:  func() codec { return any(new(Our)).(codec) },
 		their: func() codec { return any(new(Their)).(codec) },
-		draw:  func(s source) codec { return any(pointer(draw(s))).(codec) },
+		draw:  func(s source) codec { return any(new(draw(s))).(codec) },
 	}
 }
 

@@ -65,7 +65,7 @@ func drawStoreCall(s source, st store) (name string, call func(store) any) {
 	case 6:
 		var cs *pb.ConfState
 		if s.IntN(3) > 0 {
-			cs = pointer(s.confState())
+			cs = new(s.confState())
 		}
 		return fmt.Sprintf("CreateSnapshot(%d)", i), func(st store) any {
 			snap, err := st.CreateSnapshot(i, cs, data)

@@ -83,8 +83,8 @@ func appendText[T string | []byte](b []byte, field byte, text T) []byte {
 
 func structSchema(t reflect.Type) []byte {
 	b := appendText(nil, 1, t.Name())
-	for i := range t.NumField() {
-		b = appendText(b, 2, fieldSchema(t.Field(i)))
+	for field := range t.Fields() {
+		b = appendText(b, 2, fieldSchema(field))
 	}
 	return b
 }

@@ -130,8 +130,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			for seed := uint64(1); seed <= 100; seed++ {
 				_, err := Run(seed, Options{Plant: tt.plant, Disk: tt.disk})
-				var f *Failure
-				if errors.As(err, &f) {
+				if f, ok := errors.AsType[*Failure](err); ok {
 					t.Logf("found with seed %d: %s", seed, f.Reason)
 					return
 				}

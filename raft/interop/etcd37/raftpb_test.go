@@ -34,8 +34,8 @@ func fill(v reflect.Value, rnd *rand.Rand, depth int) {
 			fill(v.Elem(), rnd, depth-1)
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			fill(v.Field(i), rnd, depth)
+		for _, field := range v.Fields() {
+			fill(field, rnd, depth)
 		}
 	case reflect.Slice:
 		isBytes := v.Type().Elem().Kind() == reflect.Uint8
