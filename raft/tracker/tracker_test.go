@@ -103,6 +103,9 @@ func TestConfState(t *testing.T) {
 	if got := group(nil, nil, nil).ConfState(); !reflect.DeepEqual(got, pb.ConfState{}) {
 		t.Errorf("ConfState of an empty configuration: %#v", got)
 	}
+	if got := group(nil, nil, nil).VoterNodes(); got == nil || len(got) > 0 {
+		t.Errorf("VoterNodes of an empty configuration: %#v, want an empty slice, as in etcd", got)
+	}
 }
 
 func TestIsSingleton(t *testing.T) {
