@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testutil"
 )
@@ -57,7 +59,7 @@ func addOwnChanges(t *testing.T, dir string) {
 }
 
 // A service from a release's recipe keeps its route, its goroutine, its state machine, its test and its data.
-// The upgrade has conflicts, and can be undone and repeated.
+// The upgrade has conflicts, and can be undone and repeated, even after git add -A has added its untracked files.
 func TestReleasedServiceKeepsItsChanges(t *testing.T) {
 	clone, page := cloneLastRelease(t)
 	firstStep, _, _ := strings.Cut(page, "**2.")
@@ -71,7 +73,7 @@ func TestReleasedServiceKeepsItsChanges(t *testing.T) {
 
 	c := New(t, 1)
 	n := c.Nodes[0]
-	n.Program, n.Dir = buildIn(t, dir), filepath.Join(dir, "raftexample-1")
+	n.Program, n.Dir = buildIn(t, dir), filepath.Join(dir, "data")
 	n.Start("--snapshot-entries", "1")
 	testutil.Retry(t, "PUT", c.URL(0, "/in-snapshot"), "1")
 	written := statusOf(t, c, 0).Commit
@@ -82,16 +84,17 @@ func TestReleasedServiceKeepsItsChanges(t *testing.T) {
 	n.Stop()
 
 	updateClone(t, clone)
-	runScript(t, clone, `perl -pi -e 's#^func .*#$& // new#' httpapi.go kvstore.go main_test.go && echo new >>Procfile && git commit -qam Conflicts`)
-	runScript(t, dir, "echo own >>Procfile")
+	runScript(t, clone, `perl -pi -e 's#^func .*#$& // new#' httpapi.go kvstore.go main_test.go &&
+		echo new | tee -a Procfile Makefile new.txt && git add -A && git commit -qm Conflicts`)
+	runScript(t, dir, "echo own | tee -a Procfile Makefile embedded.txt")
 	step := upgradeSteps(t, dir)
-	const sources = "find . -name '*.go' -o -name go.mod -o -name Procfile | sort | xargs cksum"
-	before := runScript(t, dir, sources)
+	const files = "find . -name .git -prune -o -type f -exec cksum {} + | sort"
+	before := runScript(t, dir, files)
 	for _, stopAt := range []string{"the conflicts", "the commit", ""} { // the first two attempts are undone
 		step(2)
 		step(2) // by mistake, which must not save the conflicts as the way back
-		if conflicts := step(3); conflicts != "Procfile\nhttpapi.go\n" {
-			t.Fatalf("the conflicts are %q, want Procfile and httpapi.go", conflicts)
+		if conflicts := step(3); conflicts != "Makefile\nProcfile\nhttpapi.go\n" {
+			t.Fatalf("the conflicts are %q, want Makefile, Procfile and httpapi.go", conflicts)
 		}
 		for _, change := range ownChanges {
 			if !strings.Contains(readFile(t, filepath.Join(dir, change.file)), change.line) {
@@ -105,15 +108,19 @@ func TestReleasedServiceKeepsItsChanges(t *testing.T) {
 			if output := step(4); !strings.Contains(output, "Procfile:<<<<<<<") {
 				t.Fatalf("step 4 does not stop at the remaining conflict:\n%s", output)
 			}
-			runScript(t, dir, "git checkout --ours Procfile")
+			runScript(t, dir, "git checkout --ours Makefile Procfile && git add -A")
 			step(4)
 			runScript(t, dir, "git merge-base --is-ancestor FETCH_HEAD HEAD && git diff --exit-code HEAD")
+			if tracked := runScript(t, dir, "git ls-files data"); tracked != "" {
+				t.Errorf("git tracks the data, so the way back from the next upgrade would lose writes:\n%s", tracked)
+			}
 			step(2) // with nothing to merge, which must keep the way back, too
 		}
 		if stopAt != "" {
-			runBlock(t, "git reset", dir)
-			if runScript(t, dir, sources) != before {
-				t.Fatalf("the way back from %s leads to other files", stopAt)
+			_, wayBack, _ := strings.Cut(readFile(t, "../../docs/build.md"), "**To go back**")
+			runScript(t, dir, block(t, wayBack, ""))
+			if diff := cmp.Diff(before, runScript(t, dir, files)); diff != "" {
+				t.Fatalf("the way back from %s leads to other files:\n%s", stopAt, diff)
 			}
 		}
 	}
