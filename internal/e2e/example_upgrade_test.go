@@ -149,17 +149,36 @@ func upgradeSteps(t *testing.T, dir string) func(step int) string {
 	}
 }
 
-// git cannot merge into a service with a history of its own, so no step may change it, or claim an upgrade.
-func TestUpgradeLeavesUnrelatedServiceAlone(t *testing.T) {
-	clone, _ := cloneLastRelease(t)
-	runBlock(t, "mkdir ../scores", clone)
-	dir := filepath.Join(clone, "../scores")
-	runScript(t, dir, "rm -rf .git && git init -q && git add -A && git commit -qm Mine && echo >>Procfile")
-	step := upgradeSteps(t, dir)
-	if output := step(2) + step(3) + step(4); !strings.Contains(output, "no merge base") {
-		t.Errorf("the output does not name the cause:\n%s", output)
-	}
-	if got := runScript(t, dir, "git log --format=%s && git status --short"); got != "Mine\n M Procfile\n" {
-		t.Errorf("the commits and changes are now\n%s", got)
+// git cannot merge into a service without our history, so no step may change it, or claim an upgrade.
+// Once the histories are connected, the service is upgraded in place, and so keeps its data.
+func TestUpgradeConnectsUnrelatedService(t *testing.T) {
+	for _, c := range []struct{ name, begin, cause string }{
+		{"ZIP download", "true", "not a git repository"},
+		{"own history", "git init -q && git add -A && git commit -qm Mine", "no merge base"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			clone, _ := cloneLastRelease(t)
+			runBlock(t, "mkdir ../scores", clone)
+			runScript(t, clone, "echo new | tee Procfile new.txt && git add -A && git commit -qm Update")
+			dir := filepath.Join(clone, "../scores")
+			runScript(t, dir, "rm -rf .git && "+c.begin+" && mkdir data && echo own | tee README.md data/file")
+			const state = "git log --format=%s && git status --short || cat Procfile go.mod"
+			before := runScript(t, dir, state)
+			step := upgradeSteps(t, dir)
+			if output := step(2) + step(3) + step(4); !strings.Contains(output, c.cause) {
+				t.Errorf("the output does not name the cause:\n%s", output)
+			}
+			if got := runScript(t, dir, state); got != before {
+				t.Errorf("the commits and changes are now\n%s", got)
+			}
+
+			base := strings.TrimSpace(runScript(t, clone, "git rev-parse HEAD~"))
+			runScript(t, dir, strings.Replace(block(t, documentation(t), "base="), "COMMIT", base, 1))
+			output := step(2) + step(3) + step(4)
+			got := runScript(t, dir, "git log -1 --format=%s && cat Procfile README.md data/file && git status --short")
+			if want := "Upgrade\nnew\nown\nown\n?? data/\n"; got != want {
+				t.Errorf("the commit, the files and the status are %q, want %q:\n%s", got, want, output)
+			}
+		})
 	}
 }
