@@ -318,7 +318,8 @@ func TestServiceOnTheLibrary(t *testing.T) {
 	testenv.SkipIfQuick(t)
 	t.Parallel()
 	clone := copyRepository(t)
-	runBlock(t, "mkdir ../counter", clone)
+	runScript(t, clone, strings.Replace(block(t, documentation(t), "mkdir ../counter"), "go mod edit", "go mod edit -go=1.26.0", 1)) // as an earlier Go creates it
+	checkPatchRelease(t, filepath.Join(clone, "../counter"))
 	urls := []string{}
 	for _, port := range testutil.FreePorts(t, 4) {
 		urls = append(urls, "http://127.0.0.1:"+port)

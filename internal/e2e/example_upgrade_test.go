@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -36,9 +37,20 @@ func TestReleasedProgramsKeepWorking(t *testing.T) {
 	runScript(t, clone, block(t, page, "mkdir ../counter"))
 	minimal := readFile(t, filepath.Join(clone, "docs/minimal/main.go"))
 	updateClone(t, clone)
-	runBlock(t, "go mod tidy", filepath.Join(clone, "../counter"))
+	counter := filepath.Join(clone, "../counter")
+	runScript(t, counter, "go mod edit -go=1.26.0 -toolchain=none") // as an earlier Go has left it
+	runBlock(t, "go mod tidy", counter)
+	checkPatchRelease(t, counter)
 	writeFile(t, filepath.Join(clone, "docs/minimal/main.go"), minimal)
 	buildIn(t, filepath.Join(clone, "docs/minimal"))
+}
+
+// checkPatchRelease checks that a module does not select the first release of a Go version, which lacks the security fixes.
+func checkPatchRelease(t *testing.T, dir string) {
+	t.Helper()
+	if mod := readFile(t, filepath.Join(dir, "go.mod")); !regexp.MustCompile(`(?m)^(go |toolchain go)1\.\d+\.[1-9]`).MatchString(mod) {
+		t.Errorf("go.mod asks for no patch release of Go:\n%s", mod)
+	}
 }
 
 // ownChanges are the lines that a service has added to the program's files, each before another line.
