@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"strings"
@@ -17,7 +18,8 @@ func (n *node) addRoutes(mux *http.ServeMux) {
 		}
 	})
 	mux.HandleFunc("POST /clients", func(w http.ResponseWriter, _ *http.Request) {
-		n.write(w, registerCommand)
+		// Choose the ID here, because apply must be deterministic. It is below 2^53, so that JavaScript does not round it.
+		n.write(w, fmt.Sprint(registerCommand, " ", 1+rand.Int64N(1<<53-1)))
 	})
 	mux.HandleFunc("POST /clients/{numbers...}", func(w http.ResponseWriter, req *http.Request) {
 		first, second, _ := strings.Cut(req.PathValue("numbers"), "/")
