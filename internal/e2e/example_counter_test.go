@@ -1,4 +1,4 @@
-// The counter in docs/counter, and its sessions. example_build_test.go tests its membership changes.
+// The counter in docs/counter, and its sessions. example_identity_test.go tests the mistakes of its users.
 
 package e2e
 
@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -319,9 +318,9 @@ func TestCounterMembershipChangeTimesOut(t *testing.T) {
 func TestEmptyCounterAdvisesNew(t *testing.T) {
 	e := newExample(t, "counter", 1)
 	e.start(0)
-	testutil.WaitFor(t, "the advice", func() bool { return strings.Contains(e.nodes[0].Output(), "-new") })
+	e.expectFailure(0, "-new")
 	e.flags = []string{"-new"}
-	e.restart(0)
+	e.start(0)
 	e.expect("POST", 0, "/", "5", 200, "5\n")
 	e.flags = nil
 	e.restart(0)
@@ -370,41 +369,7 @@ func TestCounterPageWorks(t *testing.T) {
 	}
 }
 
-// awaitIncarnations waits until each node has saved the incarnations of all nodes.
-func (e *example) awaitIncarnations() {
-	e.t.Helper()
-	for node := range e.nodes {
-		testutil.WaitFor(e.t, "the incarnations", func() bool {
-			text, err := os.ReadFile(filepath.Join(e.dir, fmt.Sprint("counter-", node+1), "wal/incarnations"))
-			return err == nil && strings.Count(string(text), ":")-strings.Count(string(text), ":0") == len(e.nodes)
-		})
-	}
-}
-
-func TestWipedCounterDoesNotElectStaleNode(t *testing.T) {
-	t.Parallel()
-	for name, tt := range map[string]struct{ lost, flag string }{"with -new": {"", "-new"}, "without -new": {"", "-new=false"}, "only the log": {"wal/*.wal", "-new"}} {
-		t.Run(name, func(t *testing.T) {
-			e := newExample(t, "counter", 3, "-new")
-			e.start(0, 1, 2)
-			e.awaitIncarnations()
-			leader, wiped, stale := e.wipeNodeWithWrite(tt.lost, func(node int) { e.expect("POST", node, "/", "7", 200, "7\n") })
-			e.flags = []string{tt.flag}
-			e.start(wiped, stale)
-			testutil.WaitFor(t, "a rejection or a leader", func() bool {
-				output := e.nodes[stale].Output() + e.nodes[wiped].Output()
-				return strings.Contains(output, "rejected a peer") || becameLeader.MatchString(output)
-			})
-			e.start(leader)
-			e.expect("GET", stale, "/", "", 200, "7\n")
-			e.changeNode("DELETE", stale, wiped)
-			e.addNode(stale)
-			e.expect("GET", 3, "/", "", 200, "7\n")
-		})
-	}
-}
-
-// The last release has no incarnations. Each node is upgraded in turn, and then downgraded.
+// Each node is upgraded in turn, and then downgraded.
 func TestCounterUpgradeHasWayBack(t *testing.T) {
 	e := newExample(t, "counter", 3, "-new")
 	current, old := e.program, buildIn(t, filepath.Join(checkOut(t, lastRelease), "docs/counter"))
@@ -417,21 +382,7 @@ func TestCounterUpgradeHasWayBack(t *testing.T) {
 		for node := range 3 { // the first attempt counts, and the others return its result
 			e.expect("POST", node, fmt.Sprint(client, step+1), "1", 200, fmt.Sprintln(step+1))
 		}
-		if step == 2 {
-			e.awaitIncarnations()
-		}
 	}
-}
-
-// A founder that starts late has lost nothing, so its vote counts.
-func TestLateCounterVotes(t *testing.T) {
-	e := newExample(t, "counter", 3, "-new")
-	e.start(0, 1)
-	e.expect("POST", 0, "/", "7", 200, "7\n")
-	e.nodes[1].Kill()
-	e.restart(0)
-	e.start(2)
-	e.expect("GET", 2, "/", "", 200, "7\n")
 }
 
 // Node 3 has missed a removal, and is then the only node that runs.
@@ -448,4 +399,23 @@ func TestCounterReturnsNoStaleNodes(t *testing.T) {
 	if a := testutil.Do("GET", e.urls[2]+"/nodes", ""); a.Status != 503 {
 		t.Errorf("got %d %q, want 503", a.Status, a.Body)
 	}
+}
+
+// The user restores a backup, as the counter's page explains. The log index of the lost registration is then used again.
+func TestRestoredCounterDoesNotReuseClientID(t *testing.T) {
+	e := newExample(t, "counter", 2, "-new")
+	restartAfter := func(script string) {
+		e.nodes[0].Kill()
+		e.nodes[1].Kill()
+		runScript(t, e.dir, script)
+		e.start(0, 1)
+	}
+	e.start(0, 1)
+	e.expect("POST", 0, "/", "1", 200, "1\n")
+	restartAfter("mkdir backup && cp -R counter-* backup")
+	lost := e.register(0)
+	e.expect("POST", 0, lost+"1", "10", 200, "11\n")
+	restartAfter("rm -r counter-* && cp -R backup/* .")
+	e.expect("POST", 0, e.register(0)+"1", "100", 200, "101\n")
+	e.expect("POST", 1, lost+"1", "10", 410, noSession)
 }
