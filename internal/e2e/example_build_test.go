@@ -365,14 +365,9 @@ func TestServiceOnTheLibrary(t *testing.T) {
 	}
 }
 
-// A builder replaces the counter's state machine and routes with those of a word count, and keeps all other files.
-// A client that does not read its large response does not stop the node.
-func TestOwnServiceKeepsTheNode(t *testing.T) {
-	testenv.SkipIfQuick(t)
-	t.Parallel()
-	clone := copyRepository(t)
-	runBlock(t, "mkdir ../counter", clone)
-	dir := filepath.Join(filepath.Dir(clone), "counter")
+// replaceCounter turns a copy of the counter into a word count, which can have more routes.
+func replaceCounter(t *testing.T, dir, routes string) {
+	t.Helper()
 	writeFile(t, filepath.Join(dir, "state.go"), `package main
 		import "example.com/raftexample/raft/raftpb"
 		type state struct {
@@ -390,15 +385,28 @@ func TestOwnServiceKeepsTheNode(t *testing.T) {
 		}`)
 	writeFile(t, filepath.Join(dir, "api.go"), `package main
 		import ("fmt"; "net/http"; "strings")
+		var _, _ = fmt.Sprint, strings.Repeat
 		func (n *node) addRoutes(mux *http.ServeMux) {
 			mux.HandleFunc("POST /words/{word}", func(w http.ResponseWriter, req *http.Request) {
 				count, err := n.clients.Write(req.Context(), []byte(req.PathValue("word")))
 				answer(w, count, err)
 			})
+			`+routes+`
+		}`)
+}
+
+// A builder replaces the counter's state machine and routes with those of a word count, and keeps all other files.
+// A client that does not read its large response does not stop the node.
+func TestOwnServiceKeepsTheNode(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	clone := copyRepository(t)
+	runBlock(t, "mkdir ../counter", clone)
+	dir := filepath.Join(filepath.Dir(clone), "counter")
+	replaceCounter(t, dir, `
 			mux.HandleFunc("GET /large", func(w http.ResponseWriter, _ *http.Request) {
 				n.serveRead(w, func() string { return strings.Repeat(fmt.Sprint(n.state.Counts, n.raft.Status().Lead == n.id), 1<<20) })
-			})
-		}`)
+			})`)
 	runScript(t, dir, "go test && go build")
 	url := "http://127.0.0.1:" + testutil.FreePorts(t, 1)[0]
 	for _, want := range []string{"1\n", "2\n"} {

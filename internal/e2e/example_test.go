@@ -292,6 +292,6 @@ func (e *example) wipeNodeWithWrite(pattern string, write func(node int)) (leade
 	write(leader)
 	e.nodes[leader].Kill()
 	e.nodes[wiped].Kill()
-	runScript(e.t, e.dir, fmt.Sprintf("rm -r %s-%d/%s", filepath.Base(e.program), wiped+1, pattern))
+	runScript(e.t, e.dir, fmt.Sprintf("rm -r *-%d/%s", wiped+1, pattern))
 	return leader, wiped, stale
 }

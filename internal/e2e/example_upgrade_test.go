@@ -45,6 +45,42 @@ func TestReleasedProgramsKeepWorking(t *testing.T) {
 	buildIn(t, filepath.Join(clone, "docs/minimal"))
 }
 
+// A copy of an earlier counter, with its own state machine and with data, still compiles. After the changelog's steps, it has
+// its data, and a node that has lost its log exits.
+func TestCopiedCounterGetsNewChecks(t *testing.T) {
+	t.Parallel()
+	for _, release := range []string{"2b6d52ce", "349d4e43"} {
+		t.Run(release, func(t *testing.T) {
+			e := newExample(t, "counter", 3, "-new")
+			clone := checkOut(t, release)
+			runScript(t, clone, block(t, readFile(t, filepath.Join(clone, "docs/build.md")), "mkdir ../counter"))
+			e.dir = filepath.Join(clone, "../counter")
+			e.program = filepath.Join(e.dir, "counter.example")
+			replaceCounter(t, e.dir, "")
+			runScript(t, e.dir, "go build")
+			e.start(0, 1, 2)
+			e.expect("GET", 0, "/nodes", "", 200, fmt.Sprintf("map[1:%s 2:%s 3:%s]\n", e.urls[0], e.urls[1], e.urls[2]))
+			e.expect("POST", 0, "/words/raft", "", 200, "1\n")
+
+			runScript(t, clone, `cd .. && rm -r raftexample && cp -R "$0" raftexample`, copyRepository(t))
+			runBlock(t, "go mod tidy", e.dir)
+			runScript(t, e.dir, "rm -f clusterid.go incarnations.go")
+			runBlock(t, "mkdir _old", e.dir)
+			e.restart(0, 1, 2)
+			e.awaitMeetings(0, 1, 2)
+			e.leader()
+			e.expect("POST", 0, "/words/raft", "", 200, "2\n")
+
+			leader, wiped, stale := e.wipeNodeWithWrite("", func(node int) { e.expect("POST", node, "/words/raft", "", 200, "3\n") })
+			e.flags = nil
+			e.start(wiped, stale)
+			e.expectFailure(wiped, lostLog)
+			e.start(leader)
+			e.expect("POST", stale, "/words/raft", "", 200, "4\n")
+		})
+	}
+}
+
 // checkPatchRelease checks that a module does not select the first release of a Go version, which lacks the security fixes.
 func checkPatchRelease(t *testing.T, dir string) {
 	t.Helper()
