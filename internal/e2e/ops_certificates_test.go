@@ -123,6 +123,7 @@ func TestUnusedFounderWithCertificatesNeedsHTTPS(t *testing.T) {
 }
 
 // A running cluster can change from http to https with the documented steps. Meanwhile, it accepts writes.
+// Only afterwards does it reject http URLs.
 func TestTurnCertificatesOn(t *testing.T) {
 	testenv.SkipIfQuick(t)
 	t.Parallel()
@@ -142,8 +143,10 @@ func TestTurnCertificatesOn(t *testing.T) {
 	for i := range c.Nodes {
 		restart(i)
 	}
+	plain := c.Nodes[2].Peer
 	for i, n := range c.Nodes {
 		restart(i) // between the steps, while other members may already use https
+		c.change("PUT", c.member(0, 2), plain)
 		n.Peer = strings.Replace(n.Peer, "http:", "https:", 1)
 		if a := testutil.Retry(t, "PUT", c.member((i+1)%3, i), n.Peer); a.Status != 204 {
 			t.Errorf("change the URL of member %d: %d %s", i+1, a.Status, a.Body)
@@ -152,6 +155,13 @@ func TestTurnCertificatesOn(t *testing.T) {
 	}
 	if members := testutil.Get(t, c.URL(0, "/-/members")); strings.Contains(members, "http:") {
 		t.Errorf("the members are %s", members)
+	}
+	for method, path := range map[string]string{"PUT": "/-/members/2", "POST": "/-/members/4?learner"} { // as in recovery.md
+		for i := range c.Nodes {
+			if a := testutil.Retry(t, method, c.URL(i, path), plain); a.Status != 400 || !strings.Contains(a.Body, "use https") {
+				t.Errorf("%s %s with an http URL returns %d %s, want 400", method, path, a.Status, a.Body)
+			}
+		}
 	}
 }
 
