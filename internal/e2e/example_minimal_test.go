@@ -259,7 +259,7 @@ func TestMinimalRejectsEmptyURL(t *testing.T) {
 	e.expect("PUT", 0, "/k", "v", 204, "")
 	e.peers[2] = ""
 	e.restart(0)
-	if p, want := e.nodes[0], "URLs of the form"; p.Exit() != 2 || !strings.Contains(p.Output(), want) {
+	if p, want := e.nodes[0], "in --cluster, give URLs of the form"; p.Exit() != 2 || !strings.Contains(p.Output(), want) {
 		t.Errorf("want exit status 2 and %q", want)
 	}
 	e.peers[2] = loopback + testutil.FreePorts(t, 1)[0]
