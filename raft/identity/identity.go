@@ -15,7 +15,7 @@
 //
 // # What it detects
 //
-//   - A node has lost its log. Every node that has met it rejects it. Open returns an error if such a node is running at one
+//   - A node has lost its log. Every node that has met it rejects it. Open returns an error if such a node responds at one
 //     of Config.URLs, and lists it as a member. Otherwise, Watch returns an error when the two reach each other.
 //   - A node is about to create a cluster, but one of its URLs belongs to another cluster. Open or Watch returns an error,
 //     unless the new cluster has already had an election.
@@ -25,10 +25,10 @@
 //
 // # What it cannot detect
 //
-//   - A lost log, while no node that has met its node is running. That node can then help to elect a leader that lacks
-//     acknowledged writes. If a majority have lost their logs, and elect a leader, this looks like starting over, so
-//     they keep running when the others return, unless the leader is the only member.
-//   - A second cluster that elects a leader while no node of the first one is running.
+//   - A lost log, while no node that has met its node is reachable. That node can then help to elect a leader that lacks
+//     acknowledged writes. If several such nodes have elected one, this looks like starting over, so they keep running
+//     when the others return.
+//   - A second cluster that elects a leader while no node of the first one is reachable.
 //   - An old copy of a node's directory, such as a backup, or a copy of another node's directory.
 //   - A forged request. Only TLS restricts who can connect.
 //
@@ -79,7 +79,7 @@ type Identity struct {
 	transport *rafthttp.Transport
 
 	failed chan error // to Watch
-	warned sync.Map   // the IDs of the nodes for which meet has logged a warning
+	warned sync.Map   // the IDs of the nodes for which warnOfStranger has logged
 }
 
 // Open reads a node's identity, or creates it if the node has no log. In that case, Open may wait for other
@@ -131,8 +131,5 @@ func (i *Identity) status() status {
 	peers := i.known.all()
 	delete(peers, id)
 	members := slices.AppendSeq(r.Config.Voters[0].Slice(), maps.Keys(r.Config.Learners))
-	return status{
-		Cluster: i.cluster, ID: id, Incarnation: i.transport.Incarnation, Members: members, Term: r.Term, Peers: peers,
-		isFounding: r.Term == 1 && len(members) > 0,
-	}
+	return status{Cluster: i.cluster, ID: id, Incarnation: i.transport.Incarnation, Members: members, Term: r.Term, Peers: peers}
 }

@@ -159,6 +159,42 @@ func TestWatchReturnsWhenNodeLearnsOfItsLoss(t *testing.T) {
 	}
 }
 
+// Node 3 starts late, and meets node 2 only after that node has lost its log.
+func TestLateFounderThatHasMetWipedNodeMeetsTheOthers(t *testing.T) {
+	nodes := newNodes(t, 3)
+	one, two, three := nodes[0].start(), nodes[1].start(), nodes[2]
+	one.visitNode(two)
+	one.stop()
+	two.wipe()
+	two.start().visitNode(three.start())
+	if one.start().visitNode(three); !one.accepts(three) || !three.accepts(one) || one.accepts(two) {
+		t.Error("want that only nodes 1 and 3 accept each other")
+	}
+}
+
+// Node 2 asks node 3 before it exits, but node 3 does not respond, and node 1 closes its connection meanwhile.
+func TestSilentNodeDoesNotHideLoss(t *testing.T) {
+	nodes := newNodes(t, 3)
+	one, two := nodes[0].start(), nodes[1].start()
+	one.visitNode(two)
+	one.stop()
+	two.wipe()
+	two.start()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	nodes[2].handler.Store(new(http.Handler(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		cancel()
+		<-req.Context().Done()
+	}))))
+	two.meet(ctx, one.start().status())
+	select {
+	case err := <-two.failed:
+		expectError(t, err, "has lost its log")
+	default:
+		t.Error("node 2 keeps running")
+	}
+}
+
 func TestFounderCanCrashBeforeItsFirstSave(t *testing.T) {
 	nodes := newNodes(t, 3)
 	one, two := nodes[0].start(), nodes[1]

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"example.com/raftexample/raft/rafthttp"
 	"example.com/raftexample/raft/vfs"
@@ -63,6 +64,10 @@ func (in *incarnations) Incarnation(id uint64) uint64 {
 // CheckPeer accepts only a node with its saved incarnation. It does not save a new one, because only a status shows
 // whether an unknown node is from an earlier cluster.
 func (in *incarnations) CheckPeer(id, incarnation uint64) error {
+	// The first message of a new node can arrive just before its status, and a rejection would log a false alarm.
+	for begun := time.Now(); incarnation != 0 && in.Incarnation(id) == 0 && time.Since(begun) < 2*interval; {
+		time.Sleep(interval / 10)
+	}
 	switch in.Incarnation(id) {
 	case incarnation:
 		return nil

@@ -58,23 +58,25 @@ func (i *Identity) create(ctx context.Context) error {
 		return fmt.Errorf("%s has no log, and this node cannot join a cluster without the URL of another node", c.Dir)
 	}
 	me := status{ID: c.Transport.ID, Incarnation: rand.Uint64()}
-	hash := uint64(crc32.ChecksumIEEE([]byte(strings.Join(c.URLs, ",")))) // the founders must agree before they have a leader
-	host, others, err := i.awaitHost(ctx, me, hash)
+	ownCluster := uint64(crc32.ChecksumIEEE([]byte(strings.Join(c.URLs, ",")))) // the founders must agree before they have a leader
+	host, others, err := i.awaitHost(ctx, me, ownCluster)
 	if err != nil {
 		return err
 	}
-	me.Cluster, me.isFounding = host.Cluster, c.IsNew && host.Cluster == hash
+	if me.Cluster = host.Cluster; c.IsNew && host.Cluster == ownCluster {
+		me.Term, me.Members = 1, []uint64{me.ID} // a founder
+	}
 	if err := check(me, others, c.Dir); err != nil {
 		return err
 	}
 
-	me.Peers = host.incarnations()
-	me.Peers[me.ID] = me.Incarnation
+	known := host.incarnations()
+	known[me.ID] = me.Incarnation
 	i.cluster, i.known = me.Cluster, newIncarnations(c.Dir)
-	if err := errors.Join(vfs.WriteFile(vfs.OS, i.clusterFile(), fmt.Appendln(nil, i.cluster)), i.known.add(me.Peers)); err != nil {
+	if err := errors.Join(vfs.WriteFile(vfs.OS, i.clusterFile(), fmt.Appendln(nil, i.cluster)), i.known.add(known)); err != nil {
 		return err
 	}
-	if me.isFounding {
+	if me.isFounding() {
 		i.readyAt = 1
 		return nil
 	}
@@ -84,29 +86,30 @@ func (i *Identity) create(ctx context.Context) error {
 }
 
 // awaitHost returns the status of a node that lists this one as a member, and the statuses of all running nodes. If this node
-// may create a cluster, and finds no such host, the first result has only the cluster ID hash.
-func (i *Identity) awaitHost(ctx context.Context, me status, hash uint64) (host status, others []status, err error) {
+// may create a cluster, and finds no such host, the first result has only the cluster ID ownCluster.
+func (i *Identity) awaitHost(ctx context.Context, me status, ownCluster uint64) (host status, others []status, err error) {
 	c := i.config
 
 	// If an earlier start has failed with other URLs, for example because a port was in use, the other founders may
 	// have created the cluster with those URLs. So wait for them. But all of them may have failed, so the last one gives up.
-	earlier := hash
-	hasFailed := c.IsNew && readJSON(i.clusterFile(), &earlier) == nil && earlier != hash && len(c.URLs) > 1
+	earlier := ownCluster
+	hasFailed := c.IsNew && readJSON(i.clusterFile(), &earlier) == nil && earlier != ownCluster && len(c.URLs) > 1
 	if hasFailed {
 		c.Transport.Logger.Info("an earlier start with other URLs has failed, so this node waits for the other nodes", "node", me.ID)
 	}
 	for begun := time.Now(); ; {
-		others = withoutLeftovers(me, i.survey(ctx))
+		others = withoutLeftovers(me, i.survey(ctx, requestTimeout))
 		if ctx.Err() != nil {
 			return host, nil, ctx.Err()
 		}
 		if slices.ContainsFunc(others, func(s status) bool { return s.url == c.Transport.URL }) {
 			return host, nil, fmt.Errorf("a node is already running at %s: stop it, or use another URL", c.Transport.URL)
 		}
-		host, isFound := chooseHost(others, me.ID, hash)
-		mustWait := slices.ContainsFunc(others, func(s status) bool { return s.IsStarting })
+		host, isFound := chooseHost(others, me.ID, ownCluster)
 		givesUp := c.URLs[len(c.URLs)-1] == c.Transport.URL && time.Since(begun) > founderTimeout
-		if host.isEstablished() || !mustWait && (isFound || c.IsNew && (!hasFailed || givesUp)) {
+		mayCreate := c.IsNew && (!hasFailed || givesUp)
+		isComplete := !slices.ContainsFunc(others, func(s status) bool { return s.IsStarting }) // otherwise, a better host may follow
+		if host.isEstablished() || isComplete && (isFound || mayCreate) {
 			return host, others, nil
 		}
 		select {
@@ -119,18 +122,18 @@ func (i *Identity) awaitHost(ctx context.Context, me status, hash uint64) (host 
 // founderTimeout is how long the last founder waits for the others after a failed start.
 const founderTimeout = 5 * time.Second
 
-// chooseHost returns one of the nodes that have a member. It prefers a node that has seen an election, and then one with
-// the cluster ID hash. If there is none, it returns a status that has only this cluster ID.
-func chooseHost(nodes []status, member, hash uint64) (host status, isFound bool) {
+// chooseHost returns one of the nodes that list this member. It prefers a node that has seen an election, and then one whose
+// cluster ID is ownCluster. If there is none, it returns a status that has only this cluster ID.
+func chooseHost(nodes []status, member, ownCluster uint64) (host status, isFound bool) {
 	hosts := slices.DeleteFunc(slices.Clone(nodes), func(s status) bool { return !s.hasMember(member) })
 	if len(hosts) == 0 {
-		return status{Cluster: hash}, false
+		return status{Cluster: ownCluster}, false
 	}
 	rank := func(s status) (n int) {
 		if s.Term > 1 {
 			n += 2
 		}
-		if s.Cluster == hash {
+		if s.Cluster == ownCluster {
 			n++
 		}
 		return n

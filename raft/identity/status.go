@@ -19,8 +19,7 @@ type status struct {
 	// A founder must not reveal its incarnation before it has saved its first entries, because it would choose another one after a crash.
 	IsStarting bool `json:",omitempty"`
 
-	url        string // of another node: where it has responded
-	isFounding bool   // of this node: it is a founder, and has not seen an election yet
+	url string // where the node has responded
 }
 
 // check returns an error if the node me must exit.
@@ -33,7 +32,7 @@ func check(me status, others []status, dir string) error {
 				"otherwise, stop all nodes, delete all their directories, and restore a backup or start over", s.ID, me.ID)
 		}
 	}
-	if !me.isFounding || slices.ContainsFunc(others, func(s status) bool { return s.Cluster == me.Cluster && s.isEstablished() }) {
+	if !me.isFounding() || slices.ContainsFunc(others, func(s status) bool { return s.Cluster == me.Cluster && s.isEstablished() }) {
 		return nil // the cluster exists, so another one has only reused an address
 	}
 	for _, s := range others {
@@ -47,14 +46,25 @@ func check(me status, others []status, dir string) error {
 }
 
 // withoutLeftovers omits the nodes that reject me only because their directories are left from an earlier cluster with
-// the same URLs. Such a node is a stranger to an established node that accepts me, which may be me itself.
+// the same URLs. To know that, me or another node that accepts me must be established, and must be a stranger to them.
 func withoutLeftovers(me status, others []status) []status {
 	all := append([]status{me}, others...)
 	return slices.DeleteFunc(slices.Clone(others), func(old status) bool {
 		return old.rejects(me) && slices.ContainsFunc(all, func(s status) bool {
-			return s.Cluster == old.Cluster && s.isEstablished() && !s.rejects(me) && areStrangers(s, old)
+			// If the two disagree only about me, it is me that has lost its log. But a single founder that has just added
+			// the leftover has no other node to disagree about.
+			different, _ := compare(s, old)
+			isAboutOthers := slices.ContainsFunc(different, func(id uint64) bool { return id != me.ID }) || len(s.Peers) == 0 && len(s.Members) == 2
+			return s.Cluster == old.Cluster && s.isEstablished() && !s.rejects(me) && areStrangers(s, old) && isAboutOthers
 		})
 	})
+}
+
+// mayMeet reports whether two nodes of one cluster may save each other's incarnations, and so accept each other's messages.
+// The logs of strangers can have different entries with the same index and term. But a founder that has not seen an
+// election has only the first entries, which are the same for all.
+func mayMeet(a, b status) bool {
+	return !a.rejects(b) && !b.rejects(a) && (!areStrangers(a, b) || a.isFounding() || b.isFounding())
 }
 
 // rejects reports whether the node has met a node with the ID of another one, but with a different incarnation.
@@ -63,8 +73,11 @@ func (s status) rejects(other status) bool {
 	return known != 0 && known != other.Incarnation
 }
 
-// isEstablished reports whether the node has seen an election, and is or was not the only member. The first entries
-// have term 1. An election alone is not enough, because a single founder that has lost its log elects itself.
+// isFounding reports whether the node is a founder that has not seen an election. The first entries have term 1.
+func (s status) isFounding() bool { return s.Term == 1 && len(s.Members) > 0 }
+
+// isEstablished reports whether the node has seen an election, and its cluster has had a second member. An election
+// alone is not enough, because a single founder that has lost its log elects itself.
 func (s status) isEstablished() bool { return s.Term > 1 && (len(s.Members) > 1 || len(s.Peers) > 0) }
 
 func (s status) hasMember(id uint64) bool { return slices.Contains(s.Members, id) }
@@ -78,14 +91,21 @@ func (s status) incarnations() map[uint64]uint64 {
 
 // areStrangers reports whether two nodes disagree about the incarnation of some node, and agree about none.
 func areStrangers(a, b status) bool {
-	ofB, disagree := b.incarnations(), false
+	different, same := compare(a, b)
+	return len(different) > 0 && len(same) == 0
+}
+
+// compare returns the IDs for which two nodes have different incarnations, and those for which they have the same.
+func compare(a, b status) (different, same []uint64) {
+	ofB := b.incarnations()
 	for id, incarnation := range a.incarnations() {
-		if incarnation != 0 && ofB[id] != 0 {
-			if incarnation == ofB[id] {
-				return false
-			}
-			disagree = true
+		switch ofB[id] {
+		case 0:
+		case incarnation:
+			same = append(same, id)
+		default:
+			different = append(different, id)
 		}
 	}
-	return disagree
+	return different, same
 }

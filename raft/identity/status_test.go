@@ -10,7 +10,7 @@ type peers = map[uint64]uint64
 // In these tests, node N has the incarnation N0 at first, and N1 after it has lost its log.
 func TestOnlyNodeThatMustNotTakePartExits(t *testing.T) {
 	three := []uint64{1, 2, 3}
-	fresh := status{ID: 1, Incarnation: 11, isFounding: true}
+	fresh := status{ID: 1, Incarnation: 11, Term: 1, Members: three}
 	witness := status{ID: 3, Incarnation: 30, Term: 2, Members: three, Peers: peers{1: 10, 2: 20}}
 	startedOver := status{ID: 2, Incarnation: 21, Term: 2, Members: three}
 	foreign := status{Cluster: 7, ID: 1, Incarnation: 70, Term: 2, Members: three}
@@ -29,6 +29,12 @@ func TestOnlyNodeThatMustNotTakePartExits(t *testing.T) {
 		"a lost log, after a node that could not tell has accepted it": {
 			status{ID: 1, Incarnation: 11, Term: 3, Members: three, Peers: peers{2: 20}}, []status{witness}, lostLog,
 		},
+		"a lost log, after an election with a founder that had never started": {
+			status{ID: 1, Incarnation: 11, Term: 2, Members: three, Peers: peers{2: 20}},
+			[]status{{ID: 3, Incarnation: 30, Term: 2, Members: three, Peers: peers{1: 10}}, {ID: 2, Incarnation: 20, Term: 2, Members: three, Peers: peers{1: 11}}},
+			lostLog,
+		},
+		"lost incarnations":                 {status{ID: 1, Incarnation: 11, Term: 2, Members: three}, []status{witness}, lostLog},
 		"two lost logs, before an election": {fresh, []status{witness, {ID: 2, Incarnation: 21, Term: 1, Members: three}}, lostLog},
 		"a single founder that has elected itself": {
 			status{ID: 1, Incarnation: 11, Term: 2, Members: []uint64{1}}, []status{witness}, lostLog,

@@ -76,21 +76,16 @@ func (i *Identity) meet(ctx context.Context, s status) bool {
 		return false
 	}
 	err := check(me, []status{s}, i.config.Dir)
-	if err != nil { // another node may show that s is a leftover
-		others := i.survey(ctx)
-		if ctx.Err() != nil {
-			return false
-		}
-		err = check(i.status(), append(others, s), i.config.Dir)
+	if err != nil {
+		// Another node may show that s is a leftover. Wait only briefly for it, because this node can take part in an election meanwhile.
+		others := i.survey(context.WithoutCancel(ctx), interval)
+		err = check(me, append(others, s), i.config.Dir)
 	}
-	switch {
-	case err != nil || s.Cluster != me.Cluster:
-	case !areStrangers(me, s):
-		err = i.known.add(s.incarnations())
-	case s.rejects(me):
-		if _, isWarned := i.warned.LoadOrStore(s.ID, true); !isWarned {
-			i.transport.Logger.Warn("a peer has met another node with this node's ID, so the two reject each other: if you have started "+
-				"over, stop that peer, and delete its directory; otherwise, this node has lost its data", "node", me.ID, "peer", s.ID)
+	if err == nil && s.Cluster == me.Cluster {
+		if mayMeet(me, s) {
+			err = i.known.add(s.incarnations())
+		} else if me.isEstablished() && s.isEstablished() && areStrangers(me, s) {
+			i.warnOfStranger(s.ID)
 		}
 	}
 	if err != nil {
@@ -102,8 +97,17 @@ func (i *Identity) meet(ctx context.Context, s status) bool {
 	return s.Cluster == me.Cluster
 }
 
-// survey returns the statuses of the running nodes in Config.URLs.
-func (i *Identity) survey(ctx context.Context) []status {
+func (i *Identity) warnOfStranger(id uint64) {
+	if _, isWarned := i.warned.LoadOrStore(id, true); !isWarned {
+		i.transport.Logger.Warn("this node and a peer belong to different clusters with the same URLs, because a directory was deleted, "+
+			"or left when starting over: stop the nodes whose data you do not need, and delete their directories", "node", i.transport.ID, "peer", id)
+	}
+}
+
+// survey returns the statuses of the nodes in Config.URLs that respond within a timeout.
+func (i *Identity) survey(ctx context.Context, timeout time.Duration) []status {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	all := make([]status, len(i.config.URLs))
 	var requests sync.WaitGroup
 	for n, url := range i.config.URLs {
