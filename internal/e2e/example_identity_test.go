@@ -5,7 +5,7 @@ package e2e
 
 import (
 	"fmt"
-	"net/http/httptest"
+	"net"
 	"strings"
 	"testing"
 
@@ -136,7 +136,7 @@ func TestLongerListDoesNotSplitTheCounter(t *testing.T) {
 	e.expect("GET", 1, "/", "", 200, "7\n")
 }
 
-// The ports of some founders are in use. The user then starts all founders with other ports for these.
+// The ports of some founders are in use by a program that never responds. The user then starts all founders with other ports for these.
 func TestCounterServesAtAnotherPort(t *testing.T) {
 	t.Parallel()
 	for name, occupied := range map[string][]int{"the first port": {0}, "the last port": {2}, "all ports": {0, 1, 2}} {
@@ -144,9 +144,12 @@ func TestCounterServesAtAnotherPort(t *testing.T) {
 			e := newExample(t, "counter", 3, "-new")
 			free := append([]string{}, e.urls...)
 			for _, node := range occupied {
-				other := httptest.NewServer(nil)
-				defer other.Close()
-				e.urls[node] = other.URL
+				silent, err := net.Listen("tcp", strings.TrimPrefix(loopback, "http://")+testutil.FreePorts(t, 1)[0])
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer silent.Close()
+				e.urls[node] = "http://" + silent.Addr().String()
 			}
 			e.start(0, 1, 2)
 			for _, node := range occupied {

@@ -64,8 +64,14 @@ func (i *Identity) peerURLs(members map[uint64]string) (urls []string) {
 
 // visit fetches the status of the node at a URL, and sends it the status of this node, because that node may not know this one's URL.
 func (i *Identity) visit(ctx context.Context, url string) {
-	if s, ok := i.fetchStatus(ctx, url); ok && i.meet(ctx, s) {
-		i.sendStatus(ctx, s)
+	s, ok := i.fetchStatus(ctx, url)
+	if !ok || !i.meet(ctx, s) {
+		return
+	}
+	i.sendStatus(ctx, s)
+	// The transport tries the URL that a member reports only after an error, but a program at its former URL may never respond.
+	if url == i.transport.ReportedURL(s.ID) && !i.transport.Reachable()[s.ID] {
+		i.transport.SetPeer(s.ID, url)
 	}
 }
 
