@@ -25,6 +25,7 @@ import (
 // If the error is [ErrFull], nothing was stored; see [Storage.SaveWhenRoom]. After any other error,
 // it is unknown what is on disk, so the member must stop. After a restart, Open determines this.
 func (s *Storage) Save(rd raft.Ready) error {
+	s.checkFiles()
 	marker := rd.Snapshot.Metadata // of a leader's snapshot; ReceiveSnapshot has stored its file
 	changed := slices.ContainsFunc(rd.CommittedEntries, isConfChange)
 
@@ -103,6 +104,7 @@ func (s *Storage) SaveWhenRoom(ctx context.Context, rd raft.Ready, meanwhile fun
 
 // saveIfInPlace is like Save, but returns dirMissingError if the log or the directory was deleted, moved or replaced.
 func (s *Storage) saveIfInPlace(rd raft.Ready) error {
+	s.checkFiles()
 	isMissing := s.IsDirMissing() || !raft.IsEmptySnap(rd.Snapshot) && s.isDirMissingNow() // a leader's snapshot replaces files by name
 	if isMissing && !onlyCommits(rd) {                                                     // reads wait until committed entries are applied
 		return dirMissingError{}
