@@ -82,9 +82,7 @@ func (s *Storage) saveToLog(hard pb.HardState, entries []pb.Entry, marker pb.Sna
 	s.logCall.start()
 	defer s.logCall.stop()
 	err := s.log.Save(hard, entries, marker, sync)
-	if errors.Is(err, vfs.ErrUnlinked) && !s.logMissing.Swap(true) {
-		s.options.Logger.Error("the log may lack acknowledged entries after a restart: save this member's data before you stop it", "err", err)
-	}
+	s.observeLogError(err)
 	return err
 }
 

@@ -1,0 +1,57 @@
+// Checks: noticing that another program has changed the files of an open log.
+//
+// A program such as cp overwrites a file in place, so writes and syncs still succeed. The log finds
+// such damage only by reading. That would slow down Save, so it is a separate call: start at Check.
+
+package wal
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+
+	"example.com/raftexample/raft/vfs"
+)
+
+// Check returns vfs.ErrUnlinked if another program has truncated the open segment, or has copied an earlier version over
+// it. The log then accepts no more writes. Check reads the headers of the frames that are new since the last call, so call
+// it regularly, for example once a second. It examines only files of vfs.OS.
+func (w *WAL) Check() error {
+	if w.err != nil || w.FS != vfs.OS {
+		return nil
+	}
+	if open := &w.segments[len(w.segments)-1]; open.hasLostFrames(w.file, w.offset) {
+		w.err = &fs.PathError{Op: "check", Path: w.path(open.number), Err: vfs.ErrUnlinked}
+	}
+	return w.err
+}
+
+// hasLostFrames reports whether the segment's file has shrunk, or lacks a frame between s.checked and end. The last frame
+// would not be enough, because the log may have written it after the damage.
+//
+// An error of the disk is not evidence of a change, so the result is then false, and the next call retries.
+func (s *segment) hasLostFrames(f vfs.File, end int64) bool {
+	size, err := f.Size()
+	if err != nil || size < max(s.size, end) {
+		return err == nil
+	}
+	s.size = size
+	buf, seed := make([]byte, 16<<10), s.seed()
+	var rest []byte // of buf, from the offset at
+	for at := s.checked; at < end; {
+		if len(rest) < frameHeaderLen {
+			n, err := f.ReadAt(buf, at)
+			if err != nil && !errors.Is(err, io.EOF) {
+				return false
+			}
+			rest = buf[:n]
+		}
+		info, ok := scanHeader(rest, s.segmentHeader, seed)
+		if !ok {
+			return true
+		}
+		length := frameHeaderLen + info.length
+		s.checked, at, rest = at, at+int64(length), rest[min(length, len(rest)):]
+	}
+	return false
+}
