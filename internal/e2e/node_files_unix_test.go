@@ -177,3 +177,32 @@ func TestMemberWithReplacedLogFileMakesNoMajority(t *testing.T) {
 		t.Errorf("with only one working disk, a write returns %d %s", a.Status, a.Body)
 	}
 }
+
+// No write follows the deletion, so the leader rewrites its snapshot at the same index. It can then send it, and restart from it.
+func TestLeaderRewritesDeletedSnapshot(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 3, "--snapshot-entries", "1")
+	c.MakeLeader(0)
+	leader, follower := c.Nodes[0], c.Nodes[2]
+	follower.Kill()
+	for range 10 { // more than the log keeps
+		testutil.Put(t, c.URL(0, "/0"), mebibyte)
+	}
+	testutil.WaitFor(t, "a snapshot of the whole log", func() bool {
+		s := statusOf(t, c, 0)
+		return s.SnapshotIndex == s.LastIndex
+	})
+	if err := os.RemoveAll(filepath.Join(leader.Dir, "snap")); err != nil {
+		t.Fatal(err)
+	}
+	follower.Start()
+	testutil.WaitFor(t, "the repair", func() bool { return strings.Contains(leader.Output(), "can restart again") })
+	c.checkSameData(1)
+	if metrics(t, c, 2)[`snapshots_total{kind="received"}`] == 0 {
+		t.Error("the follower has received no snapshot")
+	}
+	leader.Kill()
+	leader.Start()
+	c.checkSameData(1)
+}

@@ -133,6 +133,7 @@ func TestFailingSnapshotsInASmallContainer(t *testing.T) {
 			if err := os.Remove(snap); err != nil {
 				t.Fatal(err)
 			}
+			writeFile(t, snap, "") // in the way of a new directory
 			if size == 1 {
 				waitForRejection(t, "PUT", c.URL(0, "/0"), mebibyte, "member 1", "unable to write a snapshot")
 			} else {
@@ -141,7 +142,7 @@ func TestFailingSnapshotsInASmallContainer(t *testing.T) {
 				}
 				testutil.WaitFor(t, "another leader", func() bool { return c.Leader() != 0 })
 			}
-			if err := os.Mkdir(snap, 0o700); err != nil {
+			if err := os.Remove(snap); err != nil {
 				t.Fatal(err)
 			}
 			testutil.WaitFor(t, "a snapshot", func() bool { return statusOf(t, c, 0).SnapshotIndex > 0 })

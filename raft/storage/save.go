@@ -34,8 +34,10 @@ func (s *Storage) Save(rd raft.Ready) error {
 	// removal was committed, they could wait forever for the removed member's vote.
 	sync := rd.MustSync || changed || marker.Index > 0
 
+	var size int64
 	if marker.Index > 0 { // before the log names the snapshot
-		if _, err := s.files.Size(marker); err != nil {
+		var err error
+		if size, err = s.files.Size(marker); err != nil {
 			return fmt.Errorf("the leader's snapshot at entry %d has no file: call ReceiveSnapshot before you pass its message to the node: %w", marker.Index, err)
 		}
 	}
@@ -50,9 +52,7 @@ func (s *Storage) Save(rd raft.Ready) error {
 		if err := s.memory.ApplySnapshot(pb.Snapshot{Metadata: marker}); err != nil {
 			return fmt.Errorf("adopt the leader's snapshot at entry %d: %w", marker.Index, err)
 		}
-		if err := s.setCurrentSnapshot(marker); err != nil {
-			return err
-		}
+		s.setCurrentSnapshot(marker, size)
 		if err := s.compactFiles(marker, 0); err != nil {
 			return err
 		}

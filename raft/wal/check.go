@@ -14,16 +14,38 @@ import (
 )
 
 // Check returns vfs.ErrUnlinked if another program has truncated the open segment, or has copied an earlier version over
-// it. The log then accepts no more writes. Check reads the headers of the frames that are new since the last call, so call
-// it regularly, for example once a second. It examines only files of vfs.OS.
-func (w *WAL) Check() error {
+// it. The log then accepts no more writes.
+//
+// If this has happened to a closed segment that Open needs, or that segment was deleted, Check returns its path as lost. The
+// log still accepts writes, but Open fails until a marker covers that segment.
+//
+// Check reads the headers of the frames that are new since the last call, so call it regularly, for example once a
+// second. It examines only files of vfs.OS.
+func (w *WAL) Check() (lost string, err error) {
 	if w.err != nil || w.FS != vfs.OS {
-		return nil
+		return "", nil
 	}
-	if open := &w.segments[len(w.segments)-1]; open.hasLostFrames(w.file, w.offset) {
-		w.err = &fs.PathError{Op: "check", Path: w.path(open.number), Err: vfs.ErrUnlinked}
+	last := len(w.segments) - 1
+	if w.segments[last].hasLostFrames(w.file, w.offset) {
+		w.err = &fs.PathError{Op: "check", Path: w.path(w.header.number), Err: vfs.ErrUnlinked}
+		return "", w.err
 	}
-	return w.err
+	for i := w.covered(); i < last; i++ {
+		if w.isLost(&w.segments[i], int64(w.segments[i+1].prevEnd)) {
+			return w.path(w.segments[i].number), nil
+		}
+	}
+	return "", nil
+}
+
+// isLost reports whether a closed segment was deleted, or lacks a frame before end.
+func (w *WAL) isLost(s *segment, end int64) bool {
+	f, err := vfs.ReadOnly(w.FS).Open(w.path(s.number))
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	defer f.Close()
+	return s.hasLostFrames(f, end)
 }
 
 // hasLostFrames reports whether the segment's file has shrunk, or lacks a frame between s.checked and end. The last frame
