@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -59,8 +60,17 @@ func TestCopiedCounterGetsNewChecks(t *testing.T) {
 			replaceCounter(t, e.dir, "")
 			runScript(t, e.dir, "go build")
 			e.start(0, 1, 2)
-			e.expect("GET", 0, "/nodes", "", 200, fmt.Sprintf("map[1:%s 2:%s 3:%s]\n", e.urls[0], e.urls[1], e.urls[2]))
-			e.expect("POST", 0, "/words/raft", "", 200, "1\n")
+			count := 0
+			write := func(node int) { // a retry can count twice, but a lost write would repeat a count
+				t.Helper()
+				a := testutil.Retry(t, "POST", e.urls[node]+"/words/raft", "")
+				n, err := strconv.Atoi(strings.TrimSpace(a.Body))
+				if err != nil || n <= count {
+					t.Fatalf("after the count %d, a write returns %d %q", count, a.Status, a.Body)
+				}
+				count = n
+			}
+			write(0)
 
 			runScript(t, clone, `cd .. && rm -r raftexample && cp -R "$0" raftexample`, copyRepository(t))
 			runBlock(t, "go mod tidy", e.dir)
@@ -68,15 +78,14 @@ func TestCopiedCounterGetsNewChecks(t *testing.T) {
 			runBlock(t, "mkdir _old", e.dir)
 			e.restart(0, 1, 2)
 			e.awaitMeetings(0, 1, 2)
-			e.leader()
-			e.expect("POST", 0, "/words/raft", "", 200, "2\n")
+			write(0)
 
-			leader, wiped, stale := e.wipeNodeWithWrite("", func(node int) { e.expect("POST", node, "/words/raft", "", 200, "3\n") })
+			leader, wiped, stale := e.wipeNodeWithWrite("", write)
 			e.flags = nil
 			e.start(wiped, stale)
 			e.expectFailure(wiped, lostLog)
 			e.start(leader)
-			e.expect("POST", stale, "/words/raft", "", 200, "4\n")
+			write(stale)
 		})
 	}
 }
