@@ -23,6 +23,7 @@ func TestKeyInsteadOfFileNameIsNotRepeated(t *testing.T) {
 }
 
 func TestPasswordInURLIsNotRepeated(t *testing.T) {
+	t.Parallel()
 	withPassword := strings.NewReplacer("://", "://me:sesame@").Replace
 	sender, receiver := newHost(t, 1), newHost(t, 2)
 	sender.SetPeer(2, withPassword(receiver.URL))
