@@ -80,8 +80,6 @@ func (s start) move(a answers) plan {
 	guide, cluster := s.peerToFollow(a.statuses), clusterID(s.Members)
 	stranger := slices.IndexFunc(a.statuses, func(peer *member.Status) bool { return peer.Cluster == cluster && !s.id.hasRecorded(peer) })
 	switch {
-	case a.canceled != nil:
-		return refusal(a.canceled)
 	case s.staysPut(guide):
 		return s.storedList()
 	case guide != nil:
@@ -161,11 +159,8 @@ func (s start) unlessDuplicate(cluster member.HexID, list []member.Member, p pla
 		return peer.ID == s.ID && peer.Cluster == cluster && peer.Incarnation == s.id.Incarnation
 	}
 	return plan{action: askPeers, peers: old, next: func(a answers) plan {
-		switch {
-		case slices.ContainsFunc(a.statuses, isOriginal):
+		if slices.ContainsFunc(a.statuses, isOriginal) {
 			return refusal(member.DuplicateError(s.ID, old[0].URL, s.path))
-		case a.canceled != nil:
-			return refusal(a.canceled)
 		}
 		return p
 	}}

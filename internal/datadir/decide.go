@@ -44,7 +44,6 @@ type plan struct {
 type answers struct {
 	statuses    []*member.Status // of the peers that have responded
 	unreachable error            // if none has responded, the reason
-	canceled    error            // if not nil, the start was canceled, so silent peers may be running
 }
 
 func refusal(err error) plan { return plan{action: refuse, err: err} }
@@ -158,9 +157,6 @@ func (s start) correction(a answers) plan {
 
 // firstStart founds or joins a cluster, unless a peer's status forbids it.
 func (s start) firstStart(a answers) plan {
-	if a.canceled != nil {
-		return refusal(a.canceled)
-	}
 	for _, peer := range a.statuses {
 		if err := s.objection(peer); err != nil {
 			return refusal(err)
@@ -227,8 +223,6 @@ func (s start) lostMajority(a answers) plan {
 		return member.ErrForceNewRejected.Errorf("--force-new-cluster: %s: start this member of cluster %s without the flag", reason, s.id.Cluster)
 	}
 	switch reason := s.whyMajorityExists(a.statuses); {
-	case a.canceled != nil:
-		return refusal(a.canceled)
 	case !s.isListedIn(s.id.Members) && !slices.ContainsFunc(a.statuses, s.isExpectedBy): // the others do not use this URL
 		return plan{action: forceNew}
 	case reason != "":
