@@ -1,7 +1,6 @@
-// The second step of a start: the decision. It is a pure function of the command line, the directory's state and the peers'
-// answers. So it cannot send requests: s.askOthers(list).then(s.move) only returns a plan, and perform calls move with the answers.
+// The second step of a start: the decision. It asks the peers and logs warnings, but cannot write. It only returns an action.
 //
-// Start at decide. The tables in identity.md follow its cases, and then those of laterStart, chooseAddresses and move.
+// Start at decide. The tables in identity.md list all outcomes.
 
 package datadir
 
@@ -15,105 +14,56 @@ import (
 	"example.com/raftexample/raft"
 )
 
-type action int
-
-const (
-	askPeers       action = iota + 1 // request the status of peers, and continue with next
-	refuse                           // return err
-	restart                          // start with the directory as it is
-	setUp                            // start as a new member of cluster
-	recordMove                       // start at the addresses in --cluster, as a member of cluster
-	forceNew                         // start as the only member of a new cluster
-	rejectForceNew                   // record that the majority was not lost, and return err
-)
-
-// A plan is the result of a decision. Self.perform carries it out.
-type plan struct {
-	action        action
-	warnings      warnings           // logged before the action
-	discovered    []member.Member    // for Self.Discovered
-	err           error              // for refuse and rejectForceNew
-	cluster       member.HexID       // for setUp and recordMove
-	forced        bool               // for recordMove
-	peers         []member.Member    // for askPeers
-	awaitAddition bool               // for askPeers
-	next          func(answers) plan // the decision after askPeers
-}
-
-// answers is the result of askPeers.
-type answers struct {
-	statuses    []*member.Status // of the peers that have responded
-	unreachable error            // if none has responded, the reason
-}
-
-func refusal(err error) plan { return plan{action: refuse, err: err} }
-
-// askOthers returns a plan that asks the other members in some lists.
-func (s start) askOthers(lists ...[]member.Member) plan {
-	return plan{action: askPeers, peers: slices.DeleteFunc(slices.Concat(lists...), func(m member.Member) bool { return m.ID == s.ID || m.URL == "" })}
-}
-
-// then sets the decision that receives the peers' answers.
-func (p plan) then(next func(answers) plan) plan {
-	p.next = next
-	return p
-}
-
-type warnings []struct {
-	message string
-	args    []any
-}
-
-func warn(message string, args ...any) warnings { return warnings{{message, args}} }
-
-// before returns a plan that logs the warnings, and then does the same as p.
-func (w warnings) before(p plan) plan {
-	p.warnings = slices.Concat(w, p.warnings)
-	return p
-}
-
-// decide returns the plan for a start.
-func (s start) decide() plan {
-	askFirst := s.askOthers(s.Members)
-	askFirst.awaitAddition = s.Join
+// decide returns the action for a start.
+func (s start) decide() action {
 	switch {
 	case s.state == empty && s.ForceNew:
-		return refusal(member.ErrForceNewRejected.Errorf("--force-new-cluster: %s contains no data for a new cluster: use --data-dir to choose the directory that contains the data", s.path))
-	case (s.state == empty || s.unused) && s.bypassesCertificates(): // a member with data may be changing to https
-		return refusal(errors.New("this member is new, and its URL begins with http, so peers would connect without certificates: use https in --cluster"))
+		return refuse{member.ErrForceNewRejected.Errorf("--force-new-cluster: %s contains no data for a new cluster: use --data-dir to choose the directory that contains the data", s.path)}
+	case s.bypassesCertificates() && (s.state == empty || s.isUnused()): // a member with data may be changing to https
+		return refuse{errors.New("this member is new, and its URL begins with http, so peers would connect without certificates: use https in --cluster")}
 	case s.state == empty:
-		return askFirst.then(s.firstStart)
-	case s.unused && s.correctsFirstStart():
-		return askFirst.then(s.correction)
+		return s.firstStart()
+	case s.correctsFirstStart() && s.isUnused():
+		return s.correction()
 	}
 	return s.laterStart()
 }
 
 // laterStart decides for a directory that belongs to a member.
-func (s start) laterStart() plan {
+func (s start) laterStart() action {
 	switch {
 	case s.id.ID != s.ID:
-		return refusal(member.ErrWrongDirectory.Errorf("%s belongs to member %d, not to member %d: correct --id or --data-dir", s.path, s.id.ID, s.ID))
+		return refuse{member.ErrWrongDirectory.Errorf("%s belongs to member %d, not to member %d: correct --id or --data-dir", s.path, s.id.ID, s.ID)}
 	case s.losesHTTPS() && !s.mayLoseHTTPS():
-		return refusal(errLosesHTTPS)
+		return refuse{errLosesHTTPS}
 	case s.state == halfForced: // lostMajority was checked before the crash
-		return plan{action: forceNew}
+		return forceNew{}
 	case s.obeysForceNew() && s.nested != "":
-		return refusal(member.ErrForceNewRejected.Errorf("--force-new-cluster: %s also contains another data directory, %s: choose which of the two to use", s.path, s.nested))
+		return refuse{member.ErrForceNewRejected.Errorf("--force-new-cluster: %s also contains another data directory, %s: choose which of the two to use", s.path, s.nested)}
 	case s.obeysForceNew():
-		return s.askOthers(s.id.Members, s.Members).then(s.lostMajority) // the stored list is old if members have moved
+		return s.lostMajority(s.askOthers(s.id.Members, s.Members)) // the stored list is old if members have moved
 	case s.state == removed:
-		return refusal(member.RemovedError())
+		return refuse{member.RemovedError()}
 	}
-	var ignored warnings
 	if s.ForceNew {
-		ignored = warn("ignored --force-new-cluster, which now needs the cluster ID: remove the flag, or if this cluster has lost its majority for good, use the following flag",
+		s.warn("ignored --force-new-cluster, which now needs the cluster ID: remove the flag, or if this cluster has lost its majority for good, use the following flag",
 			"flag", "--force-new-cluster="+s.id.Cluster.String())
 	}
 	if s.state == joining {
-		return ignored.before(s.askOthers(s.Members).then(s.discoverURLs))
+		return s.discoverURLs(s.askOthers(s.Members))
 	}
-	return ignored.before(s.chooseAddresses())
+	return s.chooseAddresses()
+}
+
+// askOthers returns the statuses of the other members in some lists, if they respond.
+func (s start) askOthers(lists ...[]member.Member) []*member.Status {
+	statuses, _ := s.ask(s.others(lists...), false) // a member may start while all others are down
+	return statuses
+}
+
+// others returns the other members in some lists, except those without a URL.
+func (s start) others(lists ...[]member.Member) []member.Member {
+	return slices.DeleteFunc(slices.Concat(lists...), func(m member.Member) bool { return m.ID == s.ID || m.URL == "" })
 }
 
 // bypassesCertificates reports whether this member has certificates, but an http URL.
@@ -147,30 +97,31 @@ func (s start) correctsFirstStart() bool {
 
 // correction repeats the first start with the new command line. If that is refused, but the ID is the same, the member
 // keeps its directory. For example, a founder with --join can then restart while the others are down.
-func (s start) correction(a answers) plan {
-	p := s.firstStart(a)
-	if p.action == refuse && s.ID == s.id.ID {
+func (s start) correction() action {
+	a := s.firstStart()
+	if _, isRefused := a.(refuse); isRefused && s.ID == s.id.ID {
 		return s.laterStart()
 	}
-	return p
+	return a
 }
 
 // firstStart founds or joins a cluster, unless a peer's status forbids it.
-func (s start) firstStart(a answers) plan {
-	for _, peer := range a.statuses {
+func (s start) firstStart() action {
+	statuses, unreachable := s.ask(s.others(s.Members), s.Join)
+	for _, peer := range statuses {
 		if err := s.objection(peer); err != nil {
-			return refusal(err)
+			return refuse{err}
 		}
 	}
 	if s.Join {
-		return s.join(a)
+		return s.join(statuses, unreachable)
 	}
 	for _, m := range s.Members {
 		if err := member.CheckNewID(m.ID); err != nil {
-			return refusal(err)
+			return refuse{err}
 		}
 	}
-	return plan{action: setUp, cluster: clusterID(s.Members)}
+	return setUp{cluster: clusterID(s.Members)}
 }
 
 // objection returns an error if a peer's status forbids a first start.
@@ -195,15 +146,16 @@ func (s start) objection(peer *member.Status) error {
 }
 
 // join joins the cluster that has added this member.
-func (s start) join(a answers) plan {
-	peer := lastToList(a.statuses, s.ID)
+func (s start) join(statuses []*member.Status, unreachable error) action {
+	peer := lastToList(statuses, s.ID)
 	switch {
-	case len(a.statuses) == 0:
-		return refusal(member.ErrNoResponse.Errorf("--join: no other member in --cluster responds (%w): start one of them first", a.unreachable))
+	case unreachable != nil:
+		return refuse{member.ErrNoResponse.Errorf("--join: no other member in --cluster responds (%w): start one of them first", unreachable)}
 	case peer == nil:
-		return refusal(member.ErrNotJoined.Errorf("--join: the cluster has not added member %d: first run \"curl 'http://NODE:PORT/-/members/%d?learner' -XPOST -d %s\"", s.ID, s.ID, s.URL()))
+		return refuse{member.ErrNotJoined.Errorf("--join: the cluster has not added member %d: first run \"curl 'http://NODE:PORT/-/members/%d?learner' -XPOST -d %s\"", s.ID, s.ID, s.URL())}
 	}
-	return s.warnIfURLDiffers(peer.MemberList()).before(plan{action: setUp, cluster: peer.Cluster, discovered: peer.MemberList()})
+	s.warnIfURLDiffers(peer.MemberList())
+	return setUp{cluster: peer.Cluster, discovered: peer.MemberList()}
 }
 
 // lastToList returns the last status whose member list contains an ID, or nil.
@@ -218,19 +170,19 @@ func lastToList(statuses []*member.Status, id uint64) *member.Status {
 
 // lostMajority starts a new cluster, unless the other members have a leader, or can elect one. Without this check, a backup
 // that is started at the URL of a running member would take that member's place, and acknowledged writes would be lost.
-func (s start) lostMajority(a answers) plan {
+func (s start) lostMajority(statuses []*member.Status) action {
 	rejection := func(reason string) error {
 		return member.ErrForceNewRejected.Errorf("--force-new-cluster: %s: start this member of cluster %s without the flag", reason, s.id.Cluster)
 	}
-	switch reason := s.whyMajorityExists(a.statuses); {
-	case !s.isListedIn(s.id.Members) && !slices.ContainsFunc(a.statuses, s.isExpectedBy): // the others do not use this URL
-		return plan{action: forceNew}
+	switch reason := s.whyMajorityExists(statuses); {
+	case !s.isListedIn(s.id.Members) && !slices.ContainsFunc(statuses, s.isExpectedBy): // the others do not use this URL
+		return forceNew{}
 	case reason != "":
-		return plan{action: rejectForceNew, err: rejection(reason)}
+		return rejectForceNew{rejection(reason)}
 	case s.rejected && s.LostCluster == 0: // a service manager repeats the start until the others are restarted, too
-		return refusal(rejection("this member has already rejected the flag, because the other members had a leader"))
+		return refuse{rejection("this member has already rejected the flag, because the other members had a leader")}
 	}
-	return plan{action: forceNew}
+	return forceNew{}
 }
 
 // isExpectedBy reports whether another member has recorded this data directory, and lists this member at its present URL.

@@ -1,12 +1,15 @@
-// The first step of a start: reading the directory's state.
+// The first step of a start: reading the directory's state, and connecting the decision to the peers.
 //
 // Start at look.
 
 package datadir
 
 import (
+	"context"
 	"errors"
 	"log/slog"
+	"sync"
+	"time"
 
 	"example.com/raftexample/internal/member"
 	"example.com/raftexample/raft"
@@ -18,14 +21,13 @@ type state int
 
 const (
 	empty      state = iota // the directory belongs to no member
-	halfForced              // a crash has interrupted forceNewCluster
+	halfForced              // a crash has interrupted forceNew
 	removed                 // the cluster has removed the member
 	joining                 // the member has joined, but no leader has contacted it, so its log contains no URLs
 	inUse                   // any other directory
 )
 
-// start is what a member knows before it asks its peers: the command line, and the content of its directory. The
-// methods of start are pure functions.
+// start is all that a decision may use: the command line, the content of the directory, and three functions that do not change it.
 type start struct {
 	member.Config
 
@@ -33,35 +35,62 @@ type start struct {
 	nested string // another data directory inside this one, or ""
 	id     Identity
 	state  state
-	unused bool // the log has no votes or writes; set only if that matters, because reading the log is slow
 
 	forced   bool // --force-new-cluster has started this cluster
 	rejected bool // the member has rejected --force-new-cluster since its last epoch
 	moved    bool // the member has begun a move in this cluster
 	moving   bool // its last move is not complete
+
+	isUnused func() bool                                                               // see Dir.isUnused, which is slow
+	ask      func(peers []member.Member, awaitAddition bool) ([]*member.Status, error) // see Self.ask
+	warn     func(message string, args ...any)                                         // use it instead of Logger, because it is silent after a cancellation
 }
 
-// look reads the state of a directory.
-func look(c member.Config, d *Dir) start {
-	id, record := d.Identity(), d.lastEpochs()
-	s := start{
-		Config: c, path: d.path, nested: d.nestedDir(), id: id, state: id.state(),
+// look reads the state of the directory.
+func (s *Self) look(ctx context.Context) start {
+	id, record := s.Dir.Identity(), s.Dir.lastEpochs()
+	st := start{
+		Config: s.Config, path: s.Dir.path, nested: s.Dir.nestedDir(), id: id, state: id.state(),
 		forced: id.hasForcedID(), rejected: record.Refused, moving: record.Moving,
+		isUnused: sync.OnceValue(s.Dir.isUnused),
+		ask: func(peers []member.Member, awaitAddition bool) ([]*member.Status, error) {
+			return s.ask(ctx, peers, awaitAddition)
+		},
+		warn: func(message string, args ...any) {
+			if ctx.Err() == nil { // a cancellation makes running peers seem to be down
+				s.Logger.Warn(message, args...)
+			}
+		},
 	}
 	if record.ForcedBeforeMove != nil {
-		s.moved, s.forced = true, *record.ForcedBeforeMove
+		st.moved, st.forced = true, *record.ForcedBeforeMove
 	}
-	if s.state != empty && (s.correctsFirstStart() || s.bypassesCertificates()) {
-		s.unused = d.isUnused()
+	return st
+}
+
+// ask requests the status of some members. It returns an error only if none responds. With awaitAddition, if any of them responds, it
+// polls them for up to a second until one lists this member, because they may not yet have applied the membership change that adds
+// it. It keeps the earlier answers, because any answer can be a reason not to start.
+func (s *Self) ask(ctx context.Context, peers []member.Member, awaitAddition bool) ([]*member.Status, error) {
+	statuses, err := member.FetchStatuses(ctx, s.Client, peers)
+	if len(statuses) == 0 {
+		return nil, err
 	}
-	return s
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for awaitAddition && ctx.Err() == nil && lastToList(statuses, s.ID) == nil {
+		time.Sleep(50 * time.Millisecond)
+		more, _ := member.FetchStatuses(ctx, s.Client, peers) // the error matters only if no member has responded, and one has
+		statuses = append(statuses, more...)
+	}
+	return statuses, nil
 }
 
 func (id *Identity) state() state {
 	switch {
 	case id.ID == 0:
 		return empty
-	case id.hasForcedID() && len(id.Members) == 0 && len(id.Peers) == 0: // forceNewCluster saves the list after the log
+	case id.hasForcedID() && len(id.Members) == 0 && len(id.Peers) == 0: // forceNew saves the list after the log
 		return halfForced
 	case id.Removed:
 		return removed
@@ -72,7 +101,7 @@ func (id *Identity) state() state {
 }
 
 // hasForcedID reports whether this member is the only founder, but the cluster ID is not the hash of the founders. Before
-// the first move, only forceNewCluster causes this, because it chooses a random ID.
+// the first move, only forceNew causes this, because it chooses a random ID.
 func (id *Identity) hasForcedID() bool {
 	return !id.Joined && len(id.InitialMembers) == 1 && id.Cluster != clusterID(id.InitialMembers)
 }
