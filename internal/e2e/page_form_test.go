@@ -22,9 +22,8 @@ import (
 )
 
 // visibleText returns the text that the first element with a CSS selector shows.
-func visibleText(page *browser.Page, selector string) (text string) {
-	page.Eval(fmt.Sprintf("document.querySelector(%q).innerText", selector), &text)
-	return text
+func visibleText(page *browser.Page, selector string) string {
+	return page.Eval[string](fmt.Sprintf("document.querySelector(%q).innerText", selector))
 }
 
 // awaitVisible waits until the first element with a CSS selector shows a text, possibly among others.
@@ -84,12 +83,12 @@ func TestLivePageAddressesUnusualKeys(t *testing.T) {
 		submitForm(page, key, "by form")
 		awaitVisible(t, page, "#answer", "204: a majority has stored the write of "+key+" as entry")
 		page.Await("a link to "+key, fmt.Sprintf(`window.wanted = [...document.querySelectorAll("#keys a")].find(a => a.innerText == %q)`, key))
-		page.Eval("location = wanted.href", nil)
+		page.Run("location = wanted.href")
 		page.Await("the value of "+key, `document.body?.innerText == "by form"`)
 		if got := testutil.Do("DELETE", address, ""); got.Status != http.StatusNoContent {
 			t.Fatalf("delete %q: %d %s", key, got.Status, got.Body)
 		}
-		page.Eval("history.back()", nil)
+		page.Run("history.back()")
 		page.Await("the live page", `document.querySelector("#write") && document.readyState == "complete"`)
 	}
 	if got := testutil.Get(t, c.URL(0, "/b")); got != "untouched" {
@@ -127,7 +126,7 @@ func TestLivePageRejectsKeysWithoutURL(t *testing.T) {
 	page.Await("only a link to k", `[...document.querySelectorAll("#keys [href]")].map(a => a.innerText).join() == "k"`)
 
 	// Below a proxy's path, encoded slashes do not protect the segments . and .. either.
-	page.Eval(`history.replaceState(null, "", "/kv/")`, nil)
+	page.Run(`history.replaceState(null, "", "/kv/")`)
 	submitForm(page, "a/../b", "v")
 	awaitVisible(t, page, "#answer", "The write of a/../b was not sent.")
 	awaitVisible(t, page, "#answer", "A proxy may remove")
@@ -193,7 +192,7 @@ func TestLivePageShowsPendingWrite(t *testing.T) {
 	shows("The write of lost got 504: the reason")
 	testutil.WaitFor(t, "the page to close the earlier write's connection", func() bool { return closed.Load() == 1 })
 	awaitVisible(t, page, "#answer", "no longer waits for the earlier write of late")
-	page.Eval(`performance.clearResourceTimings()`, nil)
+	page.Run(`performance.clearResourceTimings()`)
 	page.Await("a later poll", `performance.getEntriesByName(location + "-/cluster").length`)
 	shows("The write of lost got 504: the reason")
 	if len(writes) > 0 {
@@ -240,7 +239,7 @@ func TestLivePageLinksToWrittenKey(t *testing.T) {
 	page := browser.Open(t, c.URL(0, "/"))
 	submitForm(page, "zebra", "stripes")
 	awaitVisible(t, page, "#outcome a", "zebra")
-	page.Eval(`document.querySelector("#outcome a").focus()`, nil)
+	page.Run(`document.querySelector("#outcome a").focus()`)
 	page.Press("Enter")
 	page.Await("the value", `document.body?.innerText == "stripes"`)
 
@@ -249,7 +248,7 @@ func TestLivePageLinksToWrittenKey(t *testing.T) {
 	page = page.Tab(c.URL(0, "/"))
 	awaitVisible(t, page, "#outlook", "not a majority")
 	awaitVisible(t, page, "aside", "add ?stale")
-	page.Eval(`location = document.querySelector("#keys a").href + "?stale"`, nil)
+	page.Run(`location = document.querySelector("#keys a").href + "?stale"`)
 	page.Await("the stale value", `document.body?.innerText == "v"`)
 }
 
@@ -273,14 +272,13 @@ func TestLivePageWorksBelowProxyPath(t *testing.T) {
 	awaitVisible(t, page, "#keys a", "a/b c")
 	awaitVisible(t, page, "#entries", "put a/b c (1 byte)")
 	awaitVisible(t, page, "#try", "curl "+proxy.URL+"/kv/a/b%20c -XPUT")
-	var links []string
-	page.Eval(`[...document.links].map(a => a.href)`, &links)
+	links := page.Eval[[]string](`[...document.links].map(a => a.href)`)
 	for _, link := range links {
 		if got := testutil.Do("GET", link, ""); got.Status != http.StatusOK {
 			t.Errorf("the link to %s returns %d %s", link, got.Status, got.Body)
 		}
 	}
-	page.Eval(`document.querySelector("#outcome a").click()`, nil)
+	page.Run(`document.querySelector("#outcome a").click()`)
 	page.Await("the value", `location.pathname == "/kv/a/b%20c" && document.body?.innerText == "v"`)
 }
 
@@ -292,7 +290,7 @@ func TestLivePageShowsFormWithLogs(t *testing.T) {
 	c := Start(t, 3)
 	page := browser.Open(t, c.URL(0, "/"))
 	page.Size(1280, 800, false, false)
-	page.Eval(`var formTop = () => document.querySelector("#write").offsetTop, firstTop = formTop()`, nil)
+	page.Run(`var formTop = () => document.querySelector("#write").offsetTop, firstTop = formTop()`)
 	for i := range 12 {
 		c.MakeLeader(i % 3)
 		page.Await("the new term", fmt.Sprintf(`headline.innerText.match(/term (\d+)/)?.[1] >= %d`, statusOf(t, c, i%3).Term))
@@ -323,7 +321,7 @@ func TestLivePageWritesOnceForDoubleClick(t *testing.T) {
 			w.Header().Set("ETag", fmt.Sprintf(`"%d"`, writes.Add(1)))
 		}
 	})
-	page.Eval(`var clicks = 0; document.querySelector("#write button").addEventListener("click", () => clicks++)`, nil)
+	page.Run(`var clicks = 0; document.querySelector("#write button").addEventListener("click", () => clicks++)`)
 	page.DoubleClick("#write button", func() { awaitVisible(t, page, "#answer", "as entry 1.") })
 	page.Await("both clicks", "clicks == 2")
 	if got := visibleText(page, "#answer"); !strings.Contains(got, "as entry 1.") {
@@ -345,12 +343,12 @@ func TestLivePageCommandMatchesRestoredForm(t *testing.T) {
 	page := openFakeService(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "elsewhere") })
 	page.Fill("#key", "typed")
 	page.Fill("#value", "text")
-	page.Eval(`var isKept = true, channel = new BroadcastChannel("c"); channel.onmessage = () => {}`, nil)
-	page.Eval(`location = "k"`, nil)
+	page.Run(`var isKept = true, channel = new BroadcastChannel("c"); channel.onmessage = () => {}`)
+	page.Run(`location = "k"`)
 	awaitVisible(t, page, "body", "elsewhere")
 	// The browser discards a cached page that receives a message.
-	page.Eval(`new Promise(received => { new BroadcastChannel("c").onmessage = () => received(); new BroadcastChannel("c").postMessage(1) })`, nil)
-	page.Eval("history.back()", nil)
+	page.Run(`new Promise(received => { new BroadcastChannel("c").onmessage = () => received(); new BroadcastChannel("c").postMessage(1) })`)
+	page.Run("history.back()")
 	page.Await("a new page with the restored form", `!window.isKept && document.querySelector("#key")?.value == "typed"`)
 	awaitVisible(t, page, "#try", "/typed -XPUT -d text")
 }
@@ -370,8 +368,7 @@ func TestLivePageListsUnusualKeys(t *testing.T) {
 	page := browser.Open(t, c.URL(0, "/"))
 	page.Await("eight links", `document.querySelectorAll("#keys a").length == 8`)
 	for property, want := range map[string][]string{"innerText": want, "title": keys} {
-		var got []string
-		page.Eval(`[...document.querySelectorAll("#keys a")].map(a => a.`+property+`)`, &got)
+		got := page.Eval[[]string](`[...document.querySelectorAll("#keys a")].map(a => a.` + property + `)`)
 		if !slices.Equal(got, want) {
 			t.Errorf("the %s of the links is %q, want %q", property, got, want)
 		}
@@ -389,7 +386,7 @@ func TestLivePageListsUnusualKeys(t *testing.T) {
 
 	page.Click("#keys a")
 	page.Await("the value of the key that is a space", `location.pathname == "/%20" && document.body?.innerText == "v"`)
-	page.Eval("history.back()", nil)
+	page.Run("history.back()")
 
 	for i := range 100 { // more than a page of the default size
 		testutil.Put(t, c.URL(0, fmt.Sprintf("/z%02d", i)), "v")

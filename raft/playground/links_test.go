@@ -28,7 +28,7 @@ func showsStop(i int) string {
 
 // reloadPage reloads a page, and waits until the old document is gone.
 func reloadPage(page *browser.Page) {
-	page.Eval("window.isOld = true", nil)
+	page.Run("window.isOld = true")
 	page.Reload("")
 	page.Await("the reload", `!window.isOld && document.readyState == "complete"`)
 }
@@ -58,7 +58,7 @@ func testDamagedLinks(t *testing.T, base string) {
 	page.Await("the error in a new page", isLoaded+" && "+showsError)
 	page.Click("#offer")
 	page.Await("the first stop", showsStop(0)+" && moment > 0")
-	page.Eval(`pause(); location.hash = "3/2@x"`, nil)
+	page.Run(`pause(); location.hash = "3/2@x"`)
 	page.Await("the error in an open page", isLoaded+" && "+showsError)
 	page.Press("ArrowRight")
 	page.Await("a step at the first stop", showsStop(0)+` && location.hash == "#3/2@" + moment`)
@@ -71,9 +71,9 @@ func testDamagedLinks(t *testing.T, base string) {
 		"split-vote":           "no story “split-vote”",
 		"@400":                 "no story “”",
 	} {
-		page.Eval(fmt.Sprintf("location.hash = %q", link), nil)
+		page.Run(fmt.Sprintf("location.hash = %q", link))
 		page.Await("the error of "+link, fmt.Sprintf(`%s && %s && $("text").innerText.includes(%q) && location.hash == %q`, isLoaded, showsError, want, "#"+link))
-		page.Eval(`location.hash = "3/2/300stop2@400"`, nil)
+		page.Run(`location.hash = "3/2/300stop2@400"`)
 		page.Await("a valid link after "+link, showsLink+` && $("text").innerText == "Node 2 crashes."`)
 	}
 }
@@ -83,9 +83,9 @@ func testPunctuation(t *testing.T, base string) {
 	page := browser.Open(t, base+"#3/2/300stop2@400.")
 	const isThere = showsLink + ` && location.hash == "#3/2/300stop2@400" && $("now").textContent == "400 ms"`
 	page.Await("the moment", isThere)
-	page.Eval(`location.hash = "stop=write)."`, nil)
+	page.Run(`location.hash = "stop=write)."`)
 	page.Await("the stop", showsStop(1))
-	page.Eval(`location.hash = "3/2/300stop2@400)"`, nil)
+	page.Run(`location.hash = "3/2/300stop2@400)"`)
 	page.Await("the moment again", isThere)
 }
 
@@ -96,22 +96,21 @@ func testReloadOfLink(t *testing.T, base string) {
 	reload := func() {
 		t.Helper()
 		const view = `["title", "text", "try", "onward", "offer", "rows", "now"].map(id => $(id).hidden ? "" : $(id).innerText).join("\n") + $("places").value`
-		var before, after string
 		page.Await("the explanation", isLoaded+" && "+showsLink+" && location.hash == address()")
-		page.Eval(view, &before)
+		before := page.Eval[string](view)
 		reloadPage(page)
 		page.Await("the trace", isLoaded)
-		if page.Eval(view, &after); before != after {
+		if after := page.Eval[string](view); before != after {
 			t.Errorf("the page shows\n%s\nand after a reload\n%s", before, after)
 		}
 	}
 	reload()
-	page.Eval(`act("stop1"); pause()`, nil)
+	page.Run(`act("stop1"); pause()`)
 	page.Await("the crash", `document.querySelector("#node1.down")`)
 	reload()
 	page.Click("#restart")
 	page.Await("the shared moment", fmt.Sprintf(`location.hash == %q && $("offer").innerText.includes("Replay")`, link))
-	page.Eval(`location.hash = "04_figure_8@100"`, nil)
+	page.Run(`location.hash = "04_figure_8@100"`)
 	page.Await("the story", `trace.name == "04_figure_8"`)
 	reload()
 }
@@ -121,10 +120,10 @@ func testAdditionsInPicture(t *testing.T, base string) {
 	page := browser.Open(t, base+"#3/2/261add4/278add5@290")
 	const roles = `[...document.querySelectorAll(".node .role")].map(e => e.textContent).join()`
 	page.Await("the new nodes", roles+` == "follower,leader,follower,joining,not added" && $("events").innerText.includes("Node 5 was not added")`)
-	page.Eval("go(600)", nil)
+	page.Run("go(600)")
 	page.Await("four members", roles+` == "follower,leader,follower,follower,not added" && $("rows").children.length == 4`)
 	page.Await("no links to node 5", `[...document.querySelectorAll(".link:not(.gone)")].map(e => e.id.slice(4)).join() == "12,13,14,23,24,34"`)
-	page.Eval(`cut(["14", "15"]); pause()`, nil) // as a line across both would
+	page.Run(`cut(["14", "15"]); pause()`) // as a line across both would
 	page.Await("that only the visible link breaks", `trace.name.endsWith("cut14")`)
 }
 
@@ -162,7 +161,7 @@ func TestCompileErrorIsShownUntilRepaired(t *testing.T) {
 	page.Await("the link", showsLink+` && $("now").textContent == "240 ms"`)
 
 	edit("func (")
-	page.Eval(`visit(4)`, nil)
+	page.Run(`visit(4)`)
 	page.Await("the error at another stop", namesFile)
 	edit("")
 	page.Click("#next")

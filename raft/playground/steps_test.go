@@ -15,28 +15,28 @@ import (
 // click clicks on a control once the page has its final layout.
 func click(page *browser.Page, selector string) {
 	page.Await("the final layout", "hasTrace() && !document.getAnimations().length")
-	page.Eval("showCode(shown)", nil)
+	page.Run("showCode(shown)")
 	page.Click(selector)
 }
 
 // A stop plays its history to its end, wherever the visitor has moved in time before.
 func testStopAfterMovement(t *testing.T, page *browser.Page) {
-	page.Eval(`$("speed").append(new Option("", 30, true, true)); go(1)`, nil) // the first movement shows the controls
+	page.Run(`$("speed").append(new Option("", 30, true, true)); go(1)`) // the first movement shows the controls
 	for name, move := range map[string]func(){
 		"a step back":    func() { click(page, "#back") },
 		"a step forward": func() { click(page, "#next") },
 		"the left key":   func() { page.Press("ArrowLeft") },
-		"the slider":     func() { page.Eval(`$("time").value = 265; $("time").dispatchEvent(new Event("input"))`, nil) },
+		"the slider":     func() { page.Run(`$("time").value = 265; $("time").dispatchEvent(new Event("input"))`) },
 		"a reload": func() {
 			click(page, "#back")
 			page.Await("the address", `location.hash.includes("@")`)
 			reloadPage(page)
 			page.Await("the trace", isLoaded)
-			page.Eval(`$("speed").append(new Option("", 30, true, true)); goal = tour.stops[stop].until`, nil) // a reload does not keep the pause
+			page.Run(`$("speed").append(new Option("", 30, true, true)); goal = tour.stops[stop].until`) // a reload does not keep the pause
 		},
 	} {
 		for i, event := range map[int]string{1: "A majority has stored “a”", 2: "Node 1 crashes"} {
-			page.Eval(fmt.Sprintf("visit(%d)", i), nil)
+			page.Run(fmt.Sprintf("visit(%d)", i))
 			move()
 			page.Await(name, fmt.Sprintf("moment != %d", tour[i].From))
 			click(page, "#play")
@@ -46,18 +46,18 @@ func testStopAfterMovement(t *testing.T, page *browser.Page) {
 	}
 
 	// Undoing the visitor's act restores the stop, but undoing the stop's own act removes that act.
-	page.Eval(`visit(1).then(() => { act("stop3"); pause(); })`, nil)
+	page.Run(`visit(1).then(() => { act("stop3"); pause(); })`)
 	page.Await("the crash", `trace.name == "3/2/261stop3"`)
 	click(page, "#undo")
 	page.Await("the beginning of the stop", `location.hash == "#stop=write" && $("undo").hidden && !$("offer").hidden`)
-	page.Eval("go(300)", nil)
+	page.Run("go(300)")
 	click(page, "#undo")
 	page.Await("a history without the write", `location.hash == "#3/2@269"`)
 }
 
 // A step stops at an event that lies just beyond the loaded trace.
 func testStepAtEndOfTrace(t *testing.T, page *browser.Page) {
-	page.Eval(`load({ name: "3/2/270write1/3020stop2", moment: 450 }).then(() => go(2950))`, nil)
+	page.Run(`load({ name: "3/2/270write1/3020stop2", moment: 450 }).then(() => go(2950))`)
 	page.Await("a trace that ends before the crash", "trace.until == 3000")
 	click(page, "#next")
 	page.Await("the crash", `moment == 3020 && shown.text == "Node 2 crashes."`)
@@ -65,11 +65,10 @@ func testStepAtEndOfTrace(t *testing.T, page *browser.Page) {
 
 // The second click on the large Play button does not break the link below it, but a later click does.
 func testDoubleClick(t *testing.T, page *browser.Page) {
-	page.Eval(`$("speed").append(new Option("", 1e-6, true, true)); go(1); visit(11)`, nil) // so that no message covers the link
+	page.Run(`$("speed").append(new Option("", 1e-6, true, true)); go(1); visit(11)`) // so that no message covers the link
 	page.Await("the final layout", "!document.getAnimations().length")
 	page.DoubleClick("#offer", func() { page.Await("the button to disappear", `$("offer").hidden`) })
-	var isUnchanged bool
-	if page.Eval(`playing && name == tour.stops[11].show && !document.activeElement.matches(".link")`, &isUnchanged); !isUnchanged {
+	if isUnchanged := page.Eval[bool](`playing && name == tour.stops[11].show && !document.activeElement.matches(".link")`); !isUnchanged {
 		t.Error("the second click has paused the stop, changed its history, or focused a link")
 	}
 	page.Click("#link13")
@@ -84,14 +83,14 @@ func testRules(t *testing.T, page *browser.Page) {
 			continue
 		}
 		page.Await("the stop of the rule", fmt.Sprintf(`$("rules").innerText.includes(%q)`, fmt.Sprintf("%s (matters at stop %d)", switchableRules[stop.Rule].Name, i+1)))
-		page.Eval(fmt.Sprintf(`load({ name: %q, without: "%d" }).then(() => showCode(shown = trace.events.find(e => e.broken)))`, stop.Show, stop.Rule), nil)
+		page.Run(fmt.Sprintf(`load({ name: %q, without: "%d" }).then(() => showCode(shown = trace.events.find(e => e.broken)))`, stop.Show, stop.Rule))
 		page.Await("the changed line of "+stop.Title, `$("lines").querySelector(".ran.bad")`)
 	}
 }
 
 // A new act drops all later ones, even one that follows a millisecond later.
 func testActDropsLaterActs(t *testing.T, page *browser.Page) {
-	page.Eval(`var realAct = act; act = what => { realAct(what); pause(); }`, nil) // however slow the machine is
+	page.Run(`var realAct = act; act = what => { realAct(what); pause(); }`) // however slow the machine is
 	choose := func(node, what string) func() {
 		return func() {
 			click(page, "#node"+node)
@@ -106,7 +105,7 @@ func testActDropsLaterActs(t *testing.T, page *browser.Page) {
 		{choose("1", "write"), choose("2", "stop"), choose("1", "write"), "3/2/261write1/262stop2", "3/2/261write1/262write1"},
 		{choose("3", "stop"), add, add, "3/2/261stop3/262add4", "3/2/261stop3/262add4"},
 	} {
-		page.Eval("visit(1)", nil)
+		page.Run("visit(1)")
 		tt.first()
 		tt.second()
 		page.Await("two acts", fmt.Sprintf("trace.name == %q && moment == 262", tt.both))
@@ -119,7 +118,7 @@ func testActDropsLaterActs(t *testing.T, page *browser.Page) {
 
 // Every step of every stop and story shows the function that its heading names, with lines that ran.
 func testCodeBelongsToHeading(t *testing.T, page *browser.Page) {
-	page.Eval(`async function checkCode(change) {
+	page.Run(`async function checkCode(change) {
 		const faults = [];
 		await load({ without: "", moment: 0, ...change });
 		const steps = trace.events.filter(e => e.file);
@@ -129,26 +128,23 @@ func testCodeBelongsToHeading(t *testing.T, page *browser.Page) {
 			if ($("code").hidden || heading != e.function || declared != heading || !$("lines").querySelector(".ran")) faults.push(e.text + " " + heading + ": " + declared);
 		}
 		return steps.length ? faults : ["no steps"];
-	}`, nil)
-	var places []string
-	page.Eval(`[
+	}`)
+	places := page.Eval[[]string](`[
 		...tour.stops.flatMap(s => ["", ...s.rule < 0 ? [] : ["" + s.rule]].map(without => ({ name: s.show, without }))),
 		...tour.stories.map(name => ({ name })),
 		{ name: "3/2/10write1/20ask1/21write1/300add4/301ask4" }, // rejected acts
-	].map(place => JSON.stringify(place))`, &places)
+	].map(place => JSON.stringify(place))`)
 	if len(places) < len(tour)+len(scripts(t)) {
 		t.Fatalf("only %d stops and stories", len(places))
 	}
 	for _, place := range places {
-		var faults []string
-		if page.Eval("checkCode("+place+")", &faults); len(faults) > 0 {
+		if faults := page.Eval[[]string]("checkCode(" + place + ")"); len(faults) > 0 {
 			t.Errorf("%s: the code is wrong or unmarked at\n%s", place, strings.Join(faults, "\n"))
 		}
 	}
 	for history, want := range map[string]string{"3/2/10write1": "if r.lead == None", "3/2/10ask1/10write1": "case pb.MsgProp:"} {
-		var marked string
-		page.Eval(fmt.Sprintf(`load({ name: %q, moment: 10.5 }).then(() => showCode(shown))
-			.then(() => [...$("lines").querySelectorAll(".ran")].map(e => e.textContent).join("\n"))`, history), &marked)
+		marked := page.Eval[string](fmt.Sprintf(`load({ name: %q, moment: 10.5 }).then(() => showCode(shown))
+			.then(() => [...$("lines").querySelectorAll(".ran")].map(e => e.textContent).join("\n"))`, history))
 		if !strings.Contains(marked, want) || !strings.Contains(marked, "return ErrProposalDropped") {
 			t.Errorf("%s: the rejected write marks the lines\n%s", history, marked)
 		}
@@ -164,9 +160,8 @@ func testLegend(t *testing.T, page *browser.Page) {
 		{`{ name: "3/2/270write1/400snap1", moment: 400 }`, "1–2", "1–5"},
 		{`{ name: "09_joint_crashes", moment: 1e6 }`, "+4 −3", "+4 leave"},
 	} {
-		var got struct{ Rows, Legend string }
-		page.Eval(`load(`+tt.place+`).then(() => ({ rows: $("rows").innerText,
-			legend: ["+4", "1–5", "leave"].filter(cell => document.querySelector("#logs p").innerText.includes(cell)).join(" ") }))`, &got)
+		got := page.Eval[struct{ Rows, Legend string }](`load(` + tt.place + `).then(() => ({ rows: $("rows").innerText,
+			legend: ["+4", "1–5", "leave"].filter(cell => document.querySelector("#logs p").innerText.includes(cell)).join(" ") }))`)
 		if !strings.Contains(got.Rows, tt.cell) || got.Legend != tt.legend {
 			t.Errorf("%s: the legend explains %q, want %q, and the cell %q in\n%s", tt.place, got.Legend, tt.legend, tt.cell, got.Rows)
 		}
@@ -175,11 +170,11 @@ func testLegend(t *testing.T, page *browser.Page) {
 
 // The page says why it cannot add an eighth node, and why it cannot act after the last moment.
 func testLimits(t *testing.T, page *browser.Page) {
-	page.Eval(`load({ name: "3/2/1add4/2add5/3add6/4add7", moment: 4 })`, nil)
+	page.Run(`load({ name: "3/2/1add4/2add5/3add6/4add7", moment: 4 })`)
 	page.Await("the reason", `$("add").disabled && $("add").innerText.includes("7 node IDs")`)
 	click(page, "#undo")
 	page.Await("a free ID", `!$("add").disabled && $("add").innerText == "Add a node"`)
-	page.Eval(fmt.Sprintf(`load({ name: "3/2/1stop1/2stop2/3stop3", moment: %d })`, maxDuration), nil)
+	page.Run(fmt.Sprintf(`load({ name: "3/2/1stop1/2stop2/3stop3", moment: %d })`, maxDuration))
 	click(page, "#add")
 	page.Await("the end of time", `$("text").innerText.includes("ends after 60 s") && !name.includes("add")`)
 }

@@ -31,13 +31,12 @@ func TestPage(t *testing.T) {
 	p.Await("the effects of all clicks and keys", `document.title == "t clicked ArrowLeft a" && document.querySelector("input").value == "a"`)
 	p.Fill("input", "é 😀")
 	p.Await("the new text", `document.querySelector("input").value == "é 😀"`)
-	p.Eval(`ondblclick = () => document.title += " twice"`, nil)
-	p.DoubleClick("button", func() { p.Eval(`document.title += " between"`, nil) })
+	p.Run(`ondblclick = () => document.title += " twice"`)
+	p.DoubleClick("button", func() { p.Run(`document.title += " between"`) })
 	p.Await("a double click", `document.title.endsWith(" clicked between clicked twice")`)
 
-	var wide []any
 	p.Size(390, 700, true, true)
-	p.Eval(`Promise.resolve([innerHeight > innerWidth, matchMedia("(prefers-color-scheme: dark)").matches])`, &wide)
+	wide := p.Eval[[]any](`Promise.resolve([innerHeight > innerWidth, matchMedia("(prefers-color-scheme: dark)").matches])`)
 	if len(wide) != 2 || wide[0] != true || wide[1] != true {
 		t.Errorf("on a phone in dark mode, portrait format and dark colours are %v", wide)
 	}
@@ -58,9 +57,9 @@ func TestErrorOnPageFailsTest(t *testing.T) {
 	w := &errorRecorder{TB: t}
 	p := open(w)
 	for i, wrong := range []string{`console.error("x")`, `setTimeout(() => none())`, `void Promise.reject(1)`} {
-		p.Eval(wrong, nil)
+		p.Run(wrong)
 		testutil.WaitFor(t, "an error after "+wrong, func() bool {
-			p.Eval("1", nil)
+			p.Run("1")
 			return len(w.errors) > i
 		})
 	}
