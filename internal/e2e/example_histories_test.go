@@ -40,7 +40,7 @@ var counterMistakes = []struct {
 func TestRandomCounterHistories(t *testing.T) {
 	testenv.SkipIfQuick(t)
 	t.Parallel()
-	for i := range uint64(testenv.Pick(1, 4) * len(counterMistakes)) {
+	for i := range uint64(testenv.Pick(2, 8) * len(counterMistakes)) {
 		seed := testenv.Seed(t) + i
 		mistake := counterMistakes[seed%uint64(len(counterMistakes))]
 		t.Run(fmt.Sprint("seed ", seed, " ", mistake.name), func(t *testing.T) {
