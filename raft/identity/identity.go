@@ -16,9 +16,9 @@
 // # What it detects
 //
 //   - A node has lost its log. Every node that has met it rejects it. Open returns an error if such a node responds at one
-//     of Config.URLs, and lists it as a member. Otherwise, Watch returns an error when the two reach each other.
-//   - A node is about to create a cluster, but one of its URLs belongs to another cluster. Open or Watch returns an error,
-//     unless the new cluster has already had an election.
+//     of Config.URLs, and lists it as a member. If Open has not noticed the loss, Watch does when the two reach each other.
+//   - A node is about to create a cluster, but one of its URLs belongs to another cluster. If that cluster lists the node as a
+//     member, Open lets it join. Otherwise, Open returns an error, and so does Watch until the new cluster's first election.
 //   - Somebody has started over with the same URLs, but has left an old directory. The new nodes and the old one reject
 //     each other. The new nodes keep running if their cluster has already had an election and a second member. Before that,
 //     they count as nodes that have lost their logs.
@@ -26,8 +26,8 @@
 // # What it cannot detect
 //
 //   - A lost log, while no node that has met its node is reachable. That node can then help to elect a leader that lacks
-//     acknowledged writes. If several such nodes have elected one, this looks like starting over, so they keep running
-//     when the others return.
+//     acknowledged writes. If several nodes have lost their logs, and have elected a leader, this looks like starting
+//     over, so they keep running when the others return.
 //   - A second cluster that elects a leader while no node of the first one is reachable.
 //   - An old copy of a node's directory, such as a backup, or a copy of another node's directory.
 //   - A forged request. Only TLS restricts who can connect.
