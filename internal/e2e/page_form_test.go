@@ -328,7 +328,10 @@ func TestLivePageWritesOnceForDoubleClick(t *testing.T) {
 		t.Fatalf("after a double click, the page shows %q", got)
 	}
 	for entry := 2; entry <= 3; entry++ {
-		page.Click("#write button")
+		testutil.WaitFor(t, "a click that hits the button", func() bool { // a poll can move the button just before a click
+			page.Click("#write button")
+			return page.Eval[int]("clicks") > entry
+		})
 		awaitVisible(t, page, "#answer", fmt.Sprintf("as entry %d.", entry))
 	}
 	if got := writes.Load(); got != 3 {
