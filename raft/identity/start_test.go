@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -150,7 +151,7 @@ func TestFoundersElectLeader(t *testing.T) {
 			n.config.Transport.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 				time.Sleep(roundTrip)
 				conn, err := new(net.Dialer).DialContext(ctx, network, address)
-				return distantConn{conn}, err
+				return &distantConn{Conn: conn}, err
 			}
 		},
 	} {
@@ -173,12 +174,23 @@ func TestFoundersElectLeader(t *testing.T) {
 
 const roundTrip = 350 * time.Millisecond
 
-// distantConn delays each request, and each step of a handshake, by a round trip.
-type distantConn struct{ net.Conn }
+// distantConn delays each response by a round trip, also in a handshake.
+type distantConn struct {
+	net.Conn
+	hasWritten atomic.Bool
+}
 
-func (c distantConn) Write(b []byte) (int, error) {
-	time.Sleep(roundTrip)
+func (c *distantConn) Write(b []byte) (int, error) {
+	c.hasWritten.Store(true)
 	return c.Conn.Write(b)
+}
+
+func (c *distantConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.hasWritten.Swap(false) {
+		time.Sleep(roundTrip)
+	}
+	return n, err
 }
 
 // The program uses http.StripPrefix.
@@ -195,6 +207,11 @@ func TestWaitingNodeLogsEachChangeOnce(t *testing.T) {
 	one, two, three, four := nodes[0], nodes[1], nodes[2], nodes[3]
 	urls := one.config.URLs
 	two.config.URLs, four.config.IsNew = urls[:2], false
+	var dials atomic.Int64
+	one.config.Transport.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
 	one.openLater()
 	one.awaitLine(urls[1]+" (dial tcp", urls[2]+" (dial tcp", urls[3]+" (dial tcp")
 	two.openLater()
@@ -203,7 +220,8 @@ func TestWaitingNodeLogsEachChangeOnce(t *testing.T) {
 	one.awaitLine(urls[1] + " (it has another list of URLs, or another order), " + urls[3])
 	four.openLater()
 	four.awaitLine(urls[0] + " (it is waiting for its founders, but this node was not started as a founder)")
-	three.awaitLine(urls[1]) // which takes a second
+	before := dials.Load()
+	testutil.WaitFor(t, "eight more requests to node 4", func() bool { return dials.Load() >= before+8 })
 	if lines := one.log.lines(); len(lines) != 3 {
 		t.Errorf("got %q, want three lines", lines)
 	}
