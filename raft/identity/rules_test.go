@@ -10,7 +10,7 @@ import (
 // In these tests, node N has the incarnation N0 at first, and N1 after it has lost its log.
 const (
 	list    = 5 // the hash of the founders' URLs
-	ours    = (10^20^30)<<32 | list
+	ours    = (10+20+30)<<32 | list
 	earlier = 77<<32 | list
 	foreign = 77<<32 | 6
 	lostLog = "has lost its log"
@@ -65,8 +65,8 @@ func TestFoundersCreateClusterOnlyTogether(t *testing.T) {
 		"two have the same ID":              {[]status{waiting(2, 20), waiting(2, 21)}, "waits for url2 (it has the ID 2"},
 		"one has this ID":                   {[]status{waiting(2, 20), waiting(1, 11)}, "waits for url1 (it has the ID 1"},
 		"one has met another node":          {[]status{waiting(2, 21), running(earlier, 3, table{1: 11})}, lostLog},
-		"one is in an unrelated cluster":    {[]status{waiting(2, 20), running(foreign, 3, table{1: 11})}, "error: url3 belongs to another cluster"},
-		"one has seen it with another list": {[]status{running(foreign, 3, table{1: 10})}, "error: url3 belongs to another cluster"},
+		"one is in an unrelated cluster":    {[]status{waiting(2, 20), running(foreign, 3, table{1: 11})}, "error: url3 already belongs to a cluster"},
+		"one has seen it with another list": {[]status{running(foreign, 3, table{1: 10})}, "error: url3 already belongs to a cluster"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			expectDecision(t, found, waiting(1, 10), tt.others, tt.want)
@@ -101,13 +101,14 @@ func TestOnlyNodeThatHasLostItsLogExits(t *testing.T) {
 		me, other status
 		exits     bool
 	}{
-		"a peer":                            {member, running(ours, 3, table{1: 10}), false},
-		"a peer that has met another node":  {member, running(ours, 3, table{1: 11, 2: 20}), true},
-		"a leftover with the same ID":       {running(list, 1, table{2: 20}), running(list, 3, table{1: 11, 2: 21}), false},
-		"a leftover":                        {member, running(earlier, 3, table{1: 11}), false},
-		"alone, and its former cluster":     {alone, running(earlier, 3, table{1: 11}), true},
-		"with a new member, and a leftover": {running(ours, 1, nil), running(earlier, 3, table{1: 11}), false},
-		"alone, and an unrelated cluster":   {alone, running(foreign, 3, table{1: 11}), false},
+		"a peer":                           {member, running(ours, 3, table{1: 10}), false},
+		"a peer that has met another node": {member, running(ours, 3, table{1: 11, 2: 20}), true},
+		"a peer, after its incarnations were deleted": {running(ours, 1, nil), running(ours, 3, table{1: 11, 2: 20}), true},
+		"a leftover with the same ID":                 {running(list, 1, table{2: 20}), running(list, 3, table{1: 11, 2: 21}), false},
+		"a leftover":                                  {member, running(earlier, 3, table{1: 11}), false},
+		"alone, and its former cluster":               {alone, running(earlier, 3, table{1: 11}), true},
+		"with a new member, and a leftover":           {running(ours, 1, nil), running(earlier, 3, table{1: 11}), false},
+		"alone, and an unrelated cluster":             {alone, running(foreign, 3, table{1: 11}), false},
 	} {
 		if err := checkLog(tt.me, tt.other); (err != nil) != tt.exits {
 			t.Errorf("%s: got %v, want an exit: %v", name, err, tt.exits)
