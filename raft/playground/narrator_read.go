@@ -1,0 +1,34 @@
+// Sentences about the reads that a node may answer.
+
+package main
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	pb "example.com/raftexample/raft/raftpb"
+)
+
+var readState = regexp.MustCompile(`\{(\d+) "([^"]*)"\}`) // as the story prints it: {2 "one"}
+
+// describeReads describes the reads that a node may answer. A read must see every entry that was
+// committed before the read began.
+func (w *narrator) describeReads(d *work) {
+	_, states, _ := strings.Cut(d.printed, "ReadStates ")
+	for _, state := range readState.FindAllStringSubmatch(states, -1) {
+		index := uint64(number(state[1]))
+		missing := slices.DeleteFunc(slices.Clone(w.committed[:w.reads[state[2]]]), func(e pb.Entry) bool { return e.Index <= index || !hasText([]pb.Entry{e}) })
+		delete(w.reads, state[2])
+		switch {
+		case len(missing) > 0:
+			w.reportViolation("read.go", "startRead", "Node %d answers the read without %s, which %s committed before the read began. This is a stale read!", d.id, names(missing), agree(len(missing), "was", "were"))
+		case d.hasReceived(pb.MsgReadIndexResp):
+			w.add("read.go", "handleReadIndexResp", "Node %d may answer the read as soon as it has applied entry %d.", d.id, index)
+		case d.hasReceived(pb.MsgHeartbeatResp):
+			w.add("read.go", "respondToRead", "A majority confirms that node %d is still the leader, so it may answer the read.", d.id)
+		default:
+			w.add("read.go", "startRead", "Node %d answers the read without asking any other node.", d.id)
+		}
+	}
+}
