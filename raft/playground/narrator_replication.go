@@ -70,11 +70,11 @@ func (w *narrator) describeMismatch(d *work, m pb.Message) {
 		w.diverged[d.id] = m.Term
 		return
 	}
-	what := "these entries, because its log lacks the entry before them."
+	what := "rejects these entries, because its log lacks the entry before them"
 	if len(m.Entries) == 0 {
-		what = fmt.Sprintf("an empty append, because its log lacks the leader's entry %d. Such a message has no entries, but still checks that the logs match.", m.Index)
+		what = fmt.Sprintf("lacks the leader's entry %d, so it rejects an empty append, a message that compares their logs", m.Index)
 	}
-	w.add("follower.go", "rejectAppend", "Node %d rejects %s The response says up to which entry the logs may match.", d.id, what)
+	w.add("follower.go", "rejectAppend", "Node %d %s. Its response says up to which entry the logs may match.", d.id, what)
 }
 
 // describeRejection describes how a leader has handled the rejection of its entries.
