@@ -79,6 +79,8 @@ func (w *narrator) describeVote(d *work, m pb.Message) {
 		w.votes[vote] = m.From
 	case m.Type == pb.MsgVote && d.now.Term == m.Term && d.now.Vote == m.From: // with asynchronous storage writes
 		w.add("election.go", "handleVote", "Node %d votes for node %d, but sends its response only when its disk has stored the vote.", d.id, m.From)
+	case m.Type == pb.MsgPreVote && reply != nil && m.Term < d.before.Term:
+		w.add("step.go", "handleStaleTerm", "Node %d would not vote for node %d, because term %d is over.", d.id, m.From, m.Term)
 	case m.Type == pb.MsgPreVote && reply != nil && reply.Reject:
 		w.add("election.go", "handleVote", "Node %d would not vote for node %d, because %s.", d.id, m.From, rejectReason(d.before, m))
 	case m.Type == pb.MsgPreVote && reply != nil:
@@ -96,8 +98,6 @@ func (w *narrator) describeVote(d *work, m pb.Message) {
 func rejectReason(n node, m pb.Message) string {
 	newer := isNewer(n, m)
 	switch {
-	case n.Term > m.Term:
-		return fmt.Sprintf("term %d is over", m.Term)
 	case n.Term == m.Term && n.role == raft.StateLeader:
 		return "it is the leader in this term"
 	case n.Term == m.Term && n.Vote == n.id:
