@@ -16,7 +16,7 @@ func (w *narrator) describeRole(d *work) {
 	switch {
 	case now.role == before.role && now.Term == before.Term:
 	case now.role == raft.StatePreCandidate:
-		w.add("election.go", "campaign", "Node %d has not heard from a leader within its election timeout. So it asks the other nodes whether they would vote for it in term %d.", id, now.Term+1)
+		w.add("election.go", "campaign", "Node %d starts a pre-vote, in which it asks the other nodes whether they would vote for it in term %d.", id, now.Term+1)
 	case now.role == raft.StateCandidate && d.hasReceived(pb.MsgTimeoutNow):
 		w.add("election.go", "campaignOnTransfer", "Node %d was asked to take over as leader, so it starts an election in term %d.", id, now.Term)
 	case now.role == raft.StateCandidate && before.role == raft.StateCandidate:
