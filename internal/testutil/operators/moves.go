@@ -37,6 +37,12 @@ func growScript() string {
 	return lineOf("raftexample --id 1 --cluster 1=http://127.0.0.1:12379 --port 12380 & n1=$!", 0) + "sleep 3" + joinScript("1", "2") + joinScript("1", "3")
 }
 
+// forceNewScript starts a cluster with --force-new-cluster on member 2, and adds members 4 and 5.
+func forceNewScript() string {
+	return startAll + putScript + stopAll + lineOf("raftexample --id 2 --cluster 2=http://127.0.0.1:22379 --port 22380 --force-new-cluster & n2=$!", 0) +
+		"sleep 5" + joinScript("2", "4") + joinScript("2", "5")
+}
+
 // runStory runs a script, and then calls check.
 func runStory(t *testing.T, run Run, script string, check func(s *shell)) {
 	t.Helper()
@@ -46,6 +52,15 @@ func runStory(t *testing.T, run Run, script string, check func(s *shell)) {
 		s.runAll(prelude + "\n" + script)
 		check(s)
 	})
+}
+
+// reads returns what each of these members returns for a key.
+func (s *shell) reads(key string, addresses ...string) (values []string) {
+	for _, address := range addresses {
+		_, value := s.request("GET", "http://127.0.0.1:"+address+"/"+key, "")
+		values = append(values, value)
+	}
+	return values
 }
 
 // checkValue returns a function that checks that these nodes return a value, and that no node has stopped.
