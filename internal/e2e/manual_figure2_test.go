@@ -70,6 +70,8 @@ func TestFigure2Page(t *testing.T) {
 	for name, pairs := range otherDesigns {
 		expect(name, mine, replaceAll(t, start+methods, pairs...), test, "^ok")
 	}
+	withEmptyEntry := replaceAll(t, deleteFromPage("delete"), otherDesigns["an empty first entry"]...)
+	expect("an empty first entry, and the deleted condition", mine, withEmptyEntry, test, "FAIL: TestFigure8")
 	expect("our methods", mine, start+methods, test, "^ok")
 
 	runScript(t, dir, strings.TrimSpace(begin)+" || true")
