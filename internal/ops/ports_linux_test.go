@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"errors"
 	"io"
 	"net"
 	"runtime/debug"
@@ -13,6 +14,20 @@ import (
 	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testutil"
 )
+
+// Only Linux has 127.0.0.2 by default.
+func TestSamePortAtAnotherAddressIsAllowed(t *testing.T) {
+	port := testutil.FreePorts(t, 1)[0]
+	o, err := cli.Parse([]string{"--cluster", "http://127.0.0.2:" + port, "--port", port}, io.Discard)
+	must(t, err)
+	peers, clients, err := Listen(o)
+	must(t, err)
+	defer clients.Close()
+	must(t, peers.Close())
+	if _, _, err := Listen(o); err == nil || errors.Is(err, cli.ErrUsage) {
+		t.Errorf("while another listener has the address for clients, the error is %v, want one that is not a usage error", err)
+	}
+}
 
 // Linux enlarges a socket's receive buffer during a fast upload, unless the program has set its size.
 func TestOnlyLaterClientsGetSmallReceiveBuffers(t *testing.T) {
