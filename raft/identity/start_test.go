@@ -202,6 +202,18 @@ func TestWaitingFounderRespondsBelowPath(t *testing.T) {
 	testutil.WaitFor(t, "the status", func() bool { return testutil.Do("GET", n.config.URLs[0]+statusPath, "").Status == 200 })
 }
 
+// A host name can lead to an address that the others cannot reach. The founder itself reaches them, so it may not wait at all.
+func TestFounderLogsItsAddress(t *testing.T) {
+	n := newNodes(t, 1)[0]
+	address := strings.TrimPrefix(n.config.Transport.URL, "http://")
+	n.config.Transport.URL = strings.Replace(n.config.Transport.URL, "127.0.0.1", "localhost", 1)
+	n.config.URLs[0] = n.config.Transport.URL
+	n.must(n.open(time.Minute))
+	if lines := n.log.lines(); len(lines) != 1 || !strings.Contains(lines[0], "address="+address) {
+		t.Errorf("got %q, want one line with %s", lines, address)
+	}
+}
+
 func TestWaitingNodeLogsEachChangeOnce(t *testing.T) {
 	nodes := newNodes(t, 4)
 	one, two, three, four := nodes[0], nodes[1], nodes[2], nodes[3]
@@ -222,8 +234,8 @@ func TestWaitingNodeLogsEachChangeOnce(t *testing.T) {
 	four.awaitLine(urls[0] + " (it is waiting for its founders, but this node was not started as a founder)")
 	before := dials.Load()
 	testutil.WaitFor(t, "eight more requests to node 4", func() bool { return dials.Load() >= before+8 })
-	if lines := one.log.lines(); len(lines) != 3 {
-		t.Errorf("got %q, want three lines", lines)
+	if lines := one.log.lines(); len(lines) != 4 {
+		t.Errorf("got %q, want the address and three changes", lines)
 	}
 }
 
@@ -238,7 +250,7 @@ func TestWaitingFounderLogsUnknownAuthority(t *testing.T) {
 	}
 	nodes[0].awaitLine(nodes[1].config.Transport.URL+" (", "unknown authority")
 	nodes[1].awaitLine(nodes[0].config.Transport.URL+" (", "unknown authority")
-	if lines := nodes[0].log.lines(); slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(line, "this node waits") }) {
+	if lines := nodes[0].log.lines(); slices.ContainsFunc(lines[1:], func(line string) bool { return !strings.Contains(line, "this node waits") }) {
 		t.Errorf("got %q, want no line for each failed handshake", lines)
 	}
 }
