@@ -253,13 +253,14 @@ func every(ids []uint64, is func(id uint64) bool) bool {
 	return !slices.ContainsFunc(ids, func(id uint64) bool { return !is(id) })
 }
 
-func (e evidence) isCut(a, b uint64) (isCut bool) {
-	for _, c := range e.trace.Cuts {
-		if c.At <= e.At && c.Link == link(a, b) {
-			isCut = !c.Whole
+// nextRepair returns the next time at which a node restarts or a link works again, or a time after the end of the trace.
+func (e evidence) nextRepair() int {
+	for _, later := range e.trace.Events {
+		if later.At > e.At && (strings.Contains(later.Text, " restarts.") || strings.Contains(later.Text, " works again ")) {
+			return later.At
 		}
 	}
-	return isCut
+	return e.trace.Until + 1
 }
 
 var (
