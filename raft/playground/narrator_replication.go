@@ -29,7 +29,7 @@ func (w *narrator) describeLog(d *work) {
 		w.add("propose.go", "appendEntries", "Node %d, the leader, appends %s to its log, %s.", id, names(added), d.recipients(added))
 	case now.role != raft.StateFollower:
 	case len(gone) == 0:
-		w.add("follower.go", "handleAppend", "Node %d stores %s, and acknowledges %s to the leader.", id, names(added), agree(len(added), "it", "them"))
+		w.add("follower.go", "handleAppend", "Node %d stores %s, and acknowledges %s to node %d.", id, names(added), agree(len(added), "it", "them"), d.sender(added))
 	default:
 		if lost := intersection(gone, w.committed); len(lost) > 0 {
 			w.reportViolation("unstable.go", "truncateAndAppend", "Node %d deletes %s, although %s committed!", id, names(lost), agree(len(lost), "it was", "they were"))
@@ -37,6 +37,17 @@ func (w *narrator) describeLog(d *work) {
 			w.add("unstable.go", "truncateAndAppend", "Node %d deletes %s, which %s never committed, and stores the leader's entries instead: %s.", id, names(gone), agree(len(gone), "was", "were"), names(added))
 		}
 	}
+}
+
+// sender returns the leader from which a follower has received its new entries. In a story, the follower may have entered a
+// later term in the same step.
+func (d *work) sender(added []pb.Entry) uint64 {
+	for _, m := range slices.Backward(d.received) {
+		if len(intersection(m.Entries, added)) > 0 {
+			return m.From
+		}
+	}
+	return d.now.lead
 }
 
 // recipients says to which followers a leader has sent its new entries.
