@@ -81,11 +81,15 @@ func (w *narrator) describeMismatch(d *work, m pb.Message) {
 		w.diverged[d.id] = m.Term
 		return
 	}
-	what := "rejects these entries, because its log lacks the entry before them"
+	what := fmt.Sprintf("the entries after index %d", m.Index)
 	if len(m.Entries) == 0 {
-		what = fmt.Sprintf("lacks the leader's entry %d, so it rejects an empty append, a message that compares their logs", m.Index)
+		what = fmt.Sprintf("an empty append (a message that only compares the logs at index %d)", m.Index)
 	}
-	w.add("follower.go", "rejectAppend", "Node %d %s. Its response says up to which entry the logs may match.", d.id, what)
+	why := "it has no entry at this index"
+	if own := d.before.entries(m.Index-1, m.Index); len(own) > 0 {
+		why = fmt.Sprintf("its entry at this index is from term %d, but the leader's is from term %d", own[0].Term, m.LogTerm)
+	}
+	w.add("follower.go", "rejectAppend", "Node %d rejects %s, because %s. Its response says up to which entry the logs may match.", d.id, what, why)
 }
 
 // describeRejection describes how a leader has handled the rejection of its entries.
