@@ -117,11 +117,14 @@ func isNewer(n node, m pb.Message) string {
 	if len(n.log) > 0 {
 		last = n.log[len(n.log)-1]
 	}
+	const newer = "its own log is more up-to-date"
 	switch {
+	case last.Term > 0 && m.Index == 0:
+		return newer + " (the candidate's is empty)"
 	case last.Term > m.LogTerm:
-		return fmt.Sprintf("the last entry in its own log is from the newer term %d", last.Term)
+		return fmt.Sprintf(newer+" (it ends in term %d, but the candidate's in term %d)", last.Term, m.LogTerm)
 	case last.Term == m.LogTerm && last.Index > m.Index:
-		return "its own log is more up-to-date: it ends in the same term, but at a higher index"
+		return fmt.Sprintf(newer+" (both logs end in term %d, but its own at a higher index)", last.Term)
 	}
 	return ""
 }
