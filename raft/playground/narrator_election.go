@@ -59,7 +59,11 @@ func (w *narrator) describeVote(d *work, m pb.Message) {
 	}
 	switch reply := d.response(m.From, kind); {
 	case m.Type == pb.MsgVote && reply != nil && reply.Reject:
-		w.add("election.go", "handleVote", "Node %d does not vote for node %d, because %s.", d.id, m.From, rejectReason(d.before, m))
+		adopts := ""
+		if d.before.role == raft.StateFollower && d.before.Term < m.Term { // for the other roles, describeRole names the term
+			adopts = fmt.Sprintf("adopts term %d, but ", m.Term)
+		}
+		w.add("election.go", "handleVote", "Node %d %sdoes not vote for node %d, because %s.", d.id, adopts, m.From, rejectReason(d.before, m))
 	case m.Type == pb.MsgVote && reply != nil:
 		vote := [2]uint64{d.id, m.Term}
 		candidate, newer := w.nodes[m.From], isNewer(d.before, m)
@@ -74,11 +78,11 @@ func (w *narrator) describeVote(d *work, m pb.Message) {
 		case newer != "":
 			w.reportViolation("election.go", "handleVote", "Node %d votes for node %d, although %s!", d.id, m.From, newer)
 		default:
-			w.add("election.go", "handleVote", "Node %d votes for node %d.", d.id, m.From)
+			w.add("election.go", "handleVote", "Node %d votes for node %d in term %d.", d.id, m.From, m.Term)
 		}
 		w.votes[vote] = m.From
 	case m.Type == pb.MsgVote && d.now.Term == m.Term && d.now.Vote == m.From: // with asynchronous storage writes
-		w.add("election.go", "handleVote", "Node %d votes for node %d, but sends its response only when its disk has stored the vote.", d.id, m.From)
+		w.add("election.go", "handleVote", "Node %d votes for node %d in term %d, but sends its response only when its disk has stored the vote.", d.id, m.From, m.Term)
 	case m.Type == pb.MsgPreVote && reply != nil && m.Term < d.before.Term:
 		w.add("step.go", "handleStaleTerm", "Node %d would not vote for node %d, because term %d is over.", d.id, m.From, m.Term)
 	case m.Type == pb.MsgPreVote && reply != nil && reply.Reject:
