@@ -2,7 +2,6 @@ package raft
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -33,7 +32,7 @@ func TestFirstProgram(t *testing.T) {
 	if err := os.WriteFile(file, []byte(program.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command("go", "run", file).Output()
+	out, err := testenv.GoCommand(t, "run", file).Output()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, &program)
 	}

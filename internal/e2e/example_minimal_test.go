@@ -82,7 +82,7 @@ func TestMinimalReplicatesLargestWrites(t *testing.T) {
 				t.Errorf("write %d returns %d %s", i, a.Status, a.Body)
 			}
 		})
-		if raceDetector() { // which makes JSON so slow that concurrent writes can time out
+		if testenv.Race() { // which makes JSON so slow that concurrent writes can time out
 			writers.Wait()
 		}
 	}

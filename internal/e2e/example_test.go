@@ -61,7 +61,7 @@ func newQuickExample(t *testing.T, name string, size int, flags ...string) *exam
 		if err := trackSources("../.."); err != nil {
 			t.Fatal(err)
 		}
-		build := exec.Command("go", "build", "-buildvcs=false", "-race="+strconv.FormatBool(raceDetector()), "-o", e.program, "../../docs/"+name)
+		build := exec.Command("go", "build", "-buildvcs=false", "-race="+strconv.FormatBool(testenv.Race()), "-o", e.program, "../../docs/"+name)
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
@@ -78,7 +78,7 @@ func (e *example) start(nodes ...int) {
 			args = append(args, "-port", strings.TrimPrefix(e.urls[i], loopback))
 		}
 		cmd := exec.Command(e.program, append(args, e.flags...)...)
-		cmd.Dir, cmd.Env = e.dir, append(cmd.Environ(), "GORACE=halt_on_error=1")
+		cmd.Dir = e.dir
 		e.nodes[i] = StartProcess(e.t, cmd)
 	}
 }

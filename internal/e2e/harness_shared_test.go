@@ -44,13 +44,16 @@ func (s *suite) TempDir() string  { return filepath.Join(programDir, "shared") }
 
 func (s *suite) Logf(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
 
-// end stops the shared cluster, if there is one. TestMain calls it after the last test.
-func (s *suite) end(failed bool) {
+func (s *suite) Errorf(format string, args ...any) { s.failed = true; s.Logf(format, args...) }
+
+// end stops the shared cluster, if there is one, and reports whether anything has failed. TestMain calls it after the last test.
+func (s *suite) end(failed bool) bool {
 	if s == nil {
-		return
+		return failed
 	}
 	s.failed = failed
 	for _, f := range s.cleanups {
 		f()
 	}
+	return s.failed
 }

@@ -28,12 +28,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
+
+	"example.com/raftexample/internal/testenv"
 )
 
 func TestMain(m *testing.M) { os.Exit(runAll(m)) }
@@ -54,7 +54,9 @@ func runAll(m *testing.M) int {
 	}
 	defer os.RemoveAll(programDir)
 	code := m.Run()
-	shared.suite.end(code != 0)
+	if shared.suite.end(code != 0) {
+		return max(code, 1)
+	}
 	return code
 }
 
@@ -86,7 +88,7 @@ var build = sync.OnceValues(func() (path string, err error) {
 	}
 	path = filepath.Join(programDir, "raftexample")
 	args := []string{"build", "-buildvcs=false", "-o", path} // git rejects a clone that another user owns
-	if raceDetector() {
+	if testenv.Race() {
 		args = append(args, "-race")
 	}
 	cmd := exec.Command("go", append(args, ".")...)
@@ -109,11 +111,6 @@ func trackSources(top string) error {
 	})
 }
 
-func raceDetector() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
-}
-
 // raiseParallelism runs more tests in parallel than there are processors, because tests of a cluster mostly wait. It
 // changes nothing if -parallel is set.
 func raiseParallelism() error {
@@ -123,7 +120,7 @@ func raiseParallelism() error {
 		return nil
 	}
 	n := max(8, runtime.GOMAXPROCS(0))
-	if raceDetector() {
+	if testenv.Race() {
 		n = 2 * runtime.GOMAXPROCS(0) // because the race detector needs much CPU time
 	}
 	return flag.Set("test.parallel", strconv.Itoa(n))

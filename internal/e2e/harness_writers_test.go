@@ -10,13 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"example.com/raftexample/internal/testenv"
 	"example.com/raftexample/internal/testutil"
 )
 
 // writeEvery returns the time between the starts of two writes. A write does not wait for the previous one,
 // because new clients also arrive while a cluster has no leader.
 func writeEvery() time.Duration {
-	if raceDetector() {
+	if testenv.Race() {
 		return 50 * time.Millisecond // because the race detector makes nodes ten times slower
 	}
 	return 5 * time.Millisecond

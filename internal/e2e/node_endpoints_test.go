@@ -204,6 +204,31 @@ func TestLeadershipTransfer(t *testing.T) {
 	}
 }
 
+// The live page polls these routes while the log grows, is compacted, and gets a new leader. Tests with a browser do
+// not run with the race detector, but this one does.
+func TestRoutesOfLivePageRespondDuringWrites(t *testing.T) {
+	testenv.SkipIfQuick(t)
+	t.Parallel()
+	c := Start(t, 3, "--snapshot-entries", "10")
+	w := startWriters(t)
+	w.setURLs([]string{c.URL(0, ""), c.URL(1, ""), c.URL(2, "")})
+	for leader := range 3 {
+		c.MakeLeader(leader)
+		before := statusOf(t, c, leader).Commit
+		testutil.WaitFor(t, "a new snapshot", func() bool {
+			for node := range 3 {
+				for _, path := range []string{"/-/cluster", "/-/log", "/?prefix=&limit=8&stale"} {
+					if a := testutil.Retry(t, "GET", c.URL(node, path), ""); a.Status != 200 || !json.Valid([]byte(a.Body)) {
+						t.Fatalf("%s on node %d returns %d %s", path, node+1, a.Status, a.Body)
+					}
+				}
+			}
+			return statusOf(t, c, leader).SnapshotIndex > before
+		})
+	}
+	w.check(t, c.URL(0, ""))
+}
+
 // Browsers and proxies must not store a response. Revalidation is not enough, because a new cluster reuses revisions.
 func TestNothingIsCached(t *testing.T) {
 	t.Parallel()

@@ -19,6 +19,7 @@ import (
 // returns the directory, and a function that runs a command there: that program, or another one.
 func copyLibrary(t *testing.T) (dir string, run func(command ...string) (string, error)) {
 	t.Helper()
+	testenv.SkipIfRace(t) // programs that are built in the copy have no race detector
 	dir = t.TempDir()
 	for _, name := range []string{"raft", "docs", "internal/testenv"} {
 		if err := os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join("../..", name))); err != nil {
