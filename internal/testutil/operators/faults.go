@@ -25,7 +25,7 @@ type fault struct {
 
 var toleratedFaults = []fault{
 	{"crash", func(s *shell, p *process) func() {
-		s.run("kill -9 $" + p.name + "; wait $" + p.name)
+		s.play("kill " + p.name)
 		return func() { s.run(p.command(p.args...)) }
 	}},
 	{"network partition", func(s *shell, p *process) func() {
@@ -58,15 +58,15 @@ func failSnapshots(s *shell, p *process) (end func()) {
 	s.write(p)
 	time.Sleep(3 * time.Second)
 	if !strings.Contains(p.output.String()[logged:], syscall.ENOSPC.Error()) {
-		s.t.Fatal(result{p.name + " does not log why its snapshots fail", s.commands, s.log.String()})
+		s.fail(p.name + " does not log why its snapshots fail")
 	}
 	return func() {
-		s.run("kill -9 $" + p.name + "; wait $" + p.name)
+		s.play("kill " + p.name)
 		s.run(p.command(p.args...))
 		for _, fails := range []bool{true, false} {
 			time.Sleep(10 * time.Second)
 			if _, status := s.request("GET", "http://"+p.o.Address()+"/-/status", ""); !strings.Contains(status, fmt.Sprint(`"snapshotFails":`, fails)) {
-				s.t.Fatal(result{fmt.Sprintf("%s returns %s, want snapshotFails %v", p.name, status, fails), s.commands, s.log.String()})
+				s.fail(fmt.Sprintf("%s returns %s, want snapshotFails %v", p.name, status, fails))
 			}
 			s.run("empty " + p.o.DataDir + "/snap")
 		}
@@ -112,7 +112,7 @@ func (s *shell) inject(f fault, victims []*process, length time.Duration, before
 	}
 	time.Sleep(15 * time.Second)
 	for _, p := range s.stopped() {
-		s.t.Fatal(result{fmt.Sprintf("%s has stopped: %v", p.name, p.err), s.commands, s.log.String()})
+		s.fail(fmt.Sprintf("%s has stopped: %v", p.name, p.err))
 	}
 	s.mustAccept(s.running(), "after the fault")
 	s.write(s.running()[0])
@@ -130,7 +130,7 @@ func (s *shell) mustAccept(members []*process, when string) {
 	s.t.Helper()
 	for _, p := range members {
 		if status, body := s.request("PUT", "http://"+p.o.Address()+"/large", strings.Repeat("x", largeValue)); status != 204 {
-			s.t.Fatal(result{fmt.Sprintf("%s, %s returns %d %s", when, p.name, status, body), s.commands, s.log.String()})
+			s.fail(fmt.Sprintf("%s, %s returns %d %s", when, p.name, status, body))
 		}
 	}
 }
@@ -144,8 +144,11 @@ func TestToleratedFaults(t *testing.T, run Run) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, 0))
-			script := strings.ReplaceAll([]string{startAll, growScript()}[random.IntN(2)], "--port", "--snapshot-entries 30 --port")
-			runStory(t, run, script, func(s *shell) {
+			withShell(t, run, func(s *shell) {
+				s.play([]string{
+					"start 1 2 3 --snapshot-entries 30; sleep 3",
+					"start 1 --cluster 1=:12379 --snapshot-entries 30; sleep 3; join 1 2 --snapshot-entries 30; join 1 3 --snapshot-entries 30",
+				}[random.IntN(2)])
 				for _, i := range random.Perm(2 * len(toleratedFaults)) {
 					members := s.running()
 					random.Shuffle(len(members), func(a, b int) { members[a], members[b] = members[b], members[a] })
@@ -153,7 +156,7 @@ func TestToleratedFaults(t *testing.T, run Run) {
 					s.inject(toleratedFaults[i/2], victims, 100*time.Millisecond<<random.IntN(10), func() {})
 				}
 				if wrong := s.checkInvariants(); wrong != "" {
-					t.Error(result{wrong, s.commands, s.log.String()})
+					s.fail(wrong)
 				}
 			})
 		})
@@ -171,7 +174,8 @@ func TestDiskIsFullForHours(t *testing.T, run Run) {
 		runtime.ReadMemStats(&stats)
 		return int(stats.HeapAlloc >> 20)
 	}
-	runStory(t, run, startAll+putScript, func(s *shell) {
+	withShell(t, run, func(s *shell) {
+		s.play("up; put 1 k v")
 		s.inject(fullDisk, s.running()[2:], time.Minute, func() {
 			before := inUse()
 			time.Sleep(testenv.Pick(20*time.Minute, 2*time.Hour))
@@ -179,7 +183,7 @@ func TestDiskIsFullForHours(t *testing.T, run Run) {
 				t.Errorf("the memory in use has grown from %d MiB to %d MiB", before, after)
 			}
 			next := 3 - slices.Index([]string{"", "1", "2"}, s.reads("-/leader", "12380")[0])
-			s.run("curl http://127.0.0.1:12380/-/leader -XPUT -d " + strconv.Itoa(next))
+			s.play("lead 1 " + strconv.Itoa(next))
 			time.Sleep(time.Second)
 			got := slices.Concat(s.reads("k?stale", "32380"), s.reads("-/leader", "32380"))
 			if want := []string{"v", strconv.Itoa(next)}; !slices.Equal(got, want) {
