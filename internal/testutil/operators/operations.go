@@ -288,6 +288,11 @@ func (o *operator) start(members ...*node) {
 	}
 }
 
+// startAlone starts a member with only its own URL in --cluster.
+func (o *operator) startAlone(m node) {
+	o.addCommand("%s", (&operator{members: []*node{&m}}).command(&m))
+}
+
 func (o *operator) stop(members ...*node) {
 	for _, m := range members {
 		o.addCommand("kill %s$n%d; wait $n%d", []string{"", "-9 "}[o.IntN(2)], m.id, m.id)
@@ -323,12 +328,18 @@ func (o *operator) join(m, other *node) {
 	o.wait()
 }
 
-// randomScript returns a random script for a cluster of three members.
-func randomScript(seed uint64) []string {
+// newOperator returns an operator with an empty script, for a cluster that has not started yet.
+func newOperator(seed uint64, members int) *operator {
 	o := &operator{Rand: rand.New(rand.NewPCG(seed, 0))}
-	for id := 1; id <= 3; id++ {
+	for id := 1; id <= members; id++ {
 		o.members = append(o.members, &node{id: id, port: o.newPort(), dir: fmt.Sprint("raftexample-", id)})
 	}
+	return o
+}
+
+// randomScript returns a random script for a cluster of three members.
+func randomScript(seed uint64) []string {
+	o := newOperator(seed, 3)
 	do := func(h operation) {
 		o.addCommand("# %s", h.name)
 		h.do(o)
@@ -337,7 +348,7 @@ func randomScript(seed uint64) []string {
 	last, begins := oneOf(finalOperations), false
 	if o.IntN(2) == 0 {
 		m := mistakes[o.IntN(len(mistakes))]
-		last, begins = m.operation, m.begins
+		last, begins = operation{m.name, m.do}, m.begins
 	}
 	if !begins {
 		do(oneOf(setups))
