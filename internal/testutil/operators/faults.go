@@ -168,6 +168,7 @@ func TestToleratedFaults(t *testing.T, run Run) {
 // so it does not run in parallel with other tests.
 func TestDiskIsFullForHours(t *testing.T, run Run) {
 	testenv.SkipIfQuick(t)
+	testenv.SkipIfRace(t) // it adds only time to TestToleratedFaults
 	inUse := func() int {
 		var stats runtime.MemStats
 		runtime.GC()
