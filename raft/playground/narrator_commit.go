@@ -31,13 +31,11 @@ func (w *narrator) describeCommit(id uint64, before, now node) {
 		return
 	}
 	isNew := difference(entries, w.committed)
-	for _, e := range isNew {
-		if slices.ContainsFunc(w.committed, func(c pb.Entry) bool { return c.Index == e.Index }) {
-			w.reportViolation(file, function, "Node %d commits %s, but another node has committed a different entry at the same index!", id, names([]pb.Entry{e}))
-			return
-		}
-	}
 	w.committed = append(w.committed, isNew...)
+	if i := slices.IndexFunc(entries, w.isContradicted); i >= 0 {
+		w.reportViolation(file, function, "Node %d commits %s, but another node has committed a different entry at index %d!", id, names(entries), entries[i].Index)
+		return
+	}
 	last, learned, told := entries[len(entries)-1:], entries, ""
 	others := difference(isNew, last)
 	if wasLeader { // it only learns of what an earlier leader has committed
@@ -59,6 +57,11 @@ func (w *narrator) describeCommit(id uint64, before, now node) {
 	if hasText(learned) {
 		w.add(file, function, "Node %d learns that %s %s.", id, names(learned), agree(len(learned), "is committed, and applies it", "are committed, and applies them"))
 	}
+}
+
+// isContradicted reports whether a different entry is committed at an entry's index.
+func (w *narrator) isContradicted(e pb.Entry) bool {
+	return slices.ContainsFunc(w.committed, func(c pb.Entry) bool { return c.Index == e.Index && !isSame(c, e) })
 }
 
 // isOnMajority reports whether most voters have one of the entries. Without one of Raft's rules, a follower can
