@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,15 +21,17 @@ func (w *narrator) describeReads(d *work) {
 		index := uint64(number(state[1]))
 		missing := slices.DeleteFunc(slices.Clone(w.committed[:w.reads[state[2]]]), func(e pb.Entry) bool { return e.Index <= index || !hasText([]pb.Entry{e}) })
 		delete(w.reads, state[2])
+		function, text := "startRead", fmt.Sprintf("Node %d answers the read without asking any other node.", d.id)
 		switch {
-		case len(missing) > 0:
-			w.reportViolation("read.go", "startRead", "Node %d answers the read without %s, which %s committed before the read began. This is a stale read!", d.id, names(missing), agree(len(missing), "was", "were"))
 		case d.hasReceived(pb.MsgReadIndexResp):
-			w.add("read.go", "handleReadIndexResp", "Node %d may answer the read as soon as it has applied entry %d.", d.id, index)
+			function, text = "handleReadIndexResp", fmt.Sprintf("Node %d may answer the read as soon as it has applied entry %d.", d.id, index)
 		case d.hasReceived(pb.MsgHeartbeatResp):
-			w.add("read.go", "respondToRead", "A majority confirms that node %d is still the leader, so it may answer the read.", d.id)
-		default:
-			w.add("read.go", "startRead", "Node %d answers the read without asking any other node.", d.id)
+			function, text = "respondToRead", fmt.Sprintf("A majority confirms that node %d is still the leader, so it may answer the read.", d.id)
+		}
+		if len(missing) > 0 {
+			w.reportViolation("read.go", function, "Node %d answers the read without %s, which %s committed before the read began. This is a stale read!", d.id, names(missing), agree(len(missing), "was", "were"))
+		} else {
+			w.add("read.go", function, "%s", text)
 		}
 	}
 }
