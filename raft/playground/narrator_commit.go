@@ -30,6 +30,7 @@ func (w *narrator) describeCommit(id uint64, before, now node) {
 		}
 		return
 	}
+	w.applied[id] = append(w.applied[id], entries...)
 	isNew := difference(entries, w.committed)
 	w.committed = append(w.committed, isNew...)
 	if i := slices.IndexFunc(entries, w.isContradicted); i >= 0 {

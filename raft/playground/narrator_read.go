@@ -13,13 +13,14 @@ import (
 
 var readState = regexp.MustCompile(`\{(\d+) "([^"]*)"\}`) // as the story prints it: {2 "one"}
 
-// describeReads describes the reads that a node may answer. A read must see every entry that was
-// committed before the read began.
+// describeReads describes the reads that a node may answer. A read must see every write that was committed before the read
+// began. Comparing indexes is not enough, because without one of Raft's rules, a node can apply another entry at a write's index.
 func (w *narrator) describeReads(d *work) {
 	_, states, _ := strings.Cut(d.printed, "ReadStates ")
 	for _, state := range readState.FindAllStringSubmatch(states, -1) {
 		index := uint64(number(state[1]))
-		missing := slices.DeleteFunc(slices.Clone(w.committed[:w.reads[state[2]]]), func(e pb.Entry) bool { return e.Index <= index || !hasText([]pb.Entry{e}) })
+		seen := slices.Concat(w.applied[d.id], between(w.applied[d.now.lead], d.now.Commit, index)) // a follower first catches up
+		missing := slices.DeleteFunc(difference(w.committed[:w.reads[state[2]]], seen), func(e pb.Entry) bool { return !hasText([]pb.Entry{e}) })
 		delete(w.reads, state[2])
 		function, text := "startRead", fmt.Sprintf("Node %d answers the read without asking any other node.", d.id)
 		switch {

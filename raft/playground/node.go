@@ -52,8 +52,11 @@ func observe(n rafttest.Node) node {
 }
 
 // entries returns the log entries with indexes from after+1 to last.
-func (n node) entries(after, last uint64) []pb.Entry {
-	return slices.DeleteFunc(slices.Clone(n.log), func(e pb.Entry) bool { return e.Index <= after || e.Index > last })
+func (n node) entries(after, last uint64) []pb.Entry { return between(n.log, after, last) }
+
+// between returns the entries with indexes from after+1 to last.
+func between(entries []pb.Entry, after, last uint64) []pb.Entry {
+	return slices.DeleteFunc(slices.Clone(entries), func(e pb.Entry) bool { return e.Index <= after || e.Index > last })
 }
 
 // has reports whether an entry is in the log, or whether the snapshot covers its index.
