@@ -49,15 +49,12 @@ func TestMinimalIsLinearizableAcrossCrashes(t *testing.T) {
 	leader, _ = e.leader()
 	e.restart(leader)
 	progress()
-	_, before := e.leader()
 	e.restart(0, 1, 2)
-	if _, after := e.leader(); after <= before { // the clients rarely notice that a node has forgotten its term and its vote
-		t.Fatalf("after a restart of all nodes, the leader has term %d, want more than the earlier term %d", after, before)
-	}
 	progress()
 	stop()
 	running.Wait()
 	clients.CheckLinearizable()
+	e.expectOneVote(e.minimalCandidates()) // the clients rarely notice that a node has forgotten its vote
 }
 
 // Concurrent writes go through a follower, while the other follower is down and has to catch up later.
