@@ -19,7 +19,12 @@ func (w *narrator) describeReads(d *work) {
 	_, states, _ := strings.Cut(d.printed, "ReadStates ")
 	for _, state := range readState.FindAllStringSubmatch(states, -1) {
 		index := uint64(number(state[1]))
-		seen := slices.Concat(w.applied[d.id], between(w.applied[d.now.lead], d.now.Commit, index)) // a follower first catches up
+		seen := w.applied[d.id]
+		for _, m := range d.received {
+			if m.Type == pb.MsgReadIndexResp { // a follower first catches up with the sender, even if it knows no leader yet
+				seen = slices.Concat(seen, between(w.applied[m.From], d.now.Commit, index))
+			}
+		}
 		missing := slices.DeleteFunc(difference(w.committed[:w.reads[state[2]]], seen), func(e pb.Entry) bool { return !hasText([]pb.Entry{e}) })
 		delete(w.reads, state[2])
 		function, text := "startRead", fmt.Sprintf("Node %d answers the read without asking any other node.", d.id)
